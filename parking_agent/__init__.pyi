@@ -1,4 +1,4 @@
-from . import agent as agent, toll as toll
+from . import toll as toll
 from .agent import (
     DevicePorts as DevicePorts,
 )

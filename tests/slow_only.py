@@ -22,8 +22,7 @@ EXCEPTIONS = {
         "test_latency_benchmark_reports_durable_and_final_percentiles",
         "test_study_benchmark_gives_every_figure_of_the_page",
     ),
-    "They install the project or compile its engines once more": (
-        "test_scenario_runs_without_numba_installed",
+    "They compile the engines once more": (
         "test_simd_verifier_tests_pass_with_bounds_checks_enabled",
         "test_bounds_check_raises_on_an_out_of_range_index",
         "test_verifier_matches_libsodium_on_other_cpu_instruction_sets",

@@ -97,23 +97,6 @@ class Policy:
         """
         return after // self.snapshot_every > before // self.snapshot_every
 
-    @property
-    def liars_tolerated(self) -> int:
-        """How many validators may be dishonest without making two different histories final.
-
-        It is -1 if even honest validators are not enough: the log could show one history to half of
-        them, and another history to the others.
-        """
-        return 2 * self.quorum - len(self.validators) - 1
-
-    @property
-    def crashes_tolerated(self) -> int:
-        """Maximum number of validators that may be offline.
-
-        With more, no payment can become final.
-        """
-        return len(self.validators) - self.quorum
-
     def encode(self) -> str:
         r"""Return the policy in the format C2SP tlog-policy, for other projects' tools.
 

@@ -75,13 +75,10 @@ def _source_repository() -> str:
 
 
 def installed_version() -> str:
-    """Return Tangleway's version, also if it was installed under its earlier name."""
-    from importlib.metadata import PackageNotFoundError, version  # slow, and rarely needed
+    """Return Tangleway's version."""
+    from importlib.metadata import version  # slow, and rarely needed
 
-    try:
-        return version(NAME)
-    except PackageNotFoundError:
-        return version(f"{NAME}-light")
+    return version(NAME)
 
 
 def _origin() -> dict[str, Any]:

@@ -12,20 +12,25 @@ from typing import NamedTuple, Self
 PHASES = 3
 
 
-class PhasePowers(float):
-    """A meter's value for each phase. As a number, it is the busiest one, counted for all. [W]"""
+@dataclass(frozen=True, slots=True)
+class PhasePowers:
+    """A meter's value for each phase."""
 
-    phases_w: tuple[float, ...]
+    phases_w: Sequence[float]
 
-    def __new__(cls, phases_w: Sequence[float]) -> Self:
-        power = super().__new__(cls, len(phases_w) * max(phases_w))
-        power.phases_w = tuple(phases_w)
-        return power
+    @classmethod
+    def of(cls, value: "MeterPower") -> "PhasePowers":
+        """Return the phases of a meter's value; a plain number has only one entry."""
+        return value if isinstance(value, PhasePowers) else cls((value,))
+
+    @property
+    def busiest_w(self) -> float:
+        """The power of the busiest phase, counted for all phases. [W]"""
+        return len(self.phases_w) * max(self.phases_w)
 
 
-def phases_of(power_w: float) -> tuple[float, ...]:
-    """Return the phases of a meter's value; a plain number has only one entry. [W]"""
-    return power_w.phases_w if isinstance(power_w, PhasePowers) else (power_w,)
+MeterPower = float | PhasePowers
+"""What a meter's driver reports: the sum of all phases, or each of them. [W]"""
 
 
 class CarDraw(NamedTuple):

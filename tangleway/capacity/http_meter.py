@@ -8,6 +8,7 @@ from typing import Annotated
 import msgspec
 
 from ledger_core import RefusedError, UnavailableError
+from tangleway.capacity.building_load import MeterPower
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.devices import HttpClient
@@ -43,7 +44,7 @@ class HttpMeter:
         self.reported_phases = len(set(self._options.phase_paths))
         """The number of phases that it reads; 0 if it reads only their sum."""
 
-    async def run(self, receive: Callable[[float], None]) -> None:
+    async def run(self, receive: Callable[[MeterPower], None]) -> None:
         """Report each value until cancelled."""
         logged = ""
         while True:

@@ -9,6 +9,7 @@ from typing import Annotated
 
 import msgspec
 
+from tangleway.capacity.building_load import MeterPower
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.devices import DeviceLink, DeviceMessage
@@ -92,7 +93,7 @@ class MqttMeter:
         """Two different topics that keep delivering values; empty if only one does."""
         return self._topics.mixed(self._setup.clock.story_s())
 
-    async def run(self, receive: Callable[[float], None]) -> None:
+    async def run(self, receive: Callable[[MeterPower], None]) -> None:
         """Report each value until cancelled. If the connection to the broker is lost, reconnect.
 
         Retained messages are ignored, because they may be old. So is a stray value on another

@@ -1,4 +1,4 @@
-from . import headless as headless, terminal as terminal
+from . import terminal as terminal
 from .drawing.streets import (
     Streets as Streets,
 )

@@ -1,10 +1,10 @@
-"""Log events whose wording has changed since a release.
+"""The log messages whose `event` in JSON differs from their sentence for people.
 
-Programs may match the `event` of a JSON line, so it keeps the released wording. The improved
-sentence is in `text`; people at a terminal read only that one.
+Programs filter JSON lines by `event`, so it never changes. The sentence is in `text`; people at a
+terminal read only that one. Add no rows: keep a log message's words instead.
 """
 
-RELEASED_EVENTS = {
+STABLE_EVENTS = {
     "a charger ignores its power limit, so for now it is only switched on and off: check which"
     " other program controls it": (
         "a charger ignores its power limit, so for an hour it is only switched on and off: check"
@@ -278,4 +278,4 @@ RELEASED_EVENTS = {
         " back: ask the car park's staff whether the stay is still unpaid"
     ),
 }
-"""The wording of each log event in the first releases, by its current wording."""
+"""The `event` of a JSON line, by the sentence that the code logs."""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from ledger_core import currency_in_use
 from tangleway.basics.visible_text import visible, visible_json
-from tangleway.settings.log_events import RELEASED_EVENTS
+from tangleway.settings.log_events import STABLE_EVENTS
 
 if TYPE_CHECKING:  # --help needs no log
     from structlog.typing import EventDict, Processor, WrappedLogger
@@ -42,8 +42,8 @@ def for_programs(logger: "WrappedLogger", method: str, event: "EventDict") -> st
     """
     from structlog.processors import JSONRenderer
 
-    if released := RELEASED_EVENTS.get(event["event"]):
-        event = {**event, "event": released, "text": event["event"]}
+    if stable := STABLE_EVENTS.get(event["event"]):
+        event = {**event, "event": stable, "text": event["event"]}
     return visible_json(str(JSONRenderer(ensure_ascii=False)(logger, method, event)))
 
 

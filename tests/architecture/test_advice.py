@@ -46,7 +46,7 @@ def source():
     return {
         str(file.relative_to(ROOT)): file.read_text("utf-8")
         for file in files
-        if "old_names" not in file.parts
+        if file.name != "log_events.py"  # Its values are keys for programs.
     }
 
 

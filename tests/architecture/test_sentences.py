@@ -17,6 +17,7 @@ EXEMPT = {
     "charger_agent/drivers/ocpp/limits/station_profiles.py": "a station's error",
     "charger_agent/drivers/ocpp/transactions/unsold_transactions.py": "a station's error",
     "tangleway/dashboard/drawing/site_alerts.py": "omits what a line already shows",
+    "tangleway/dashboard/model/recorded_activities.py": "recordings without codes",
     "tangleway/node/cosigning/checkpoint_store.py": "SQLite's check",
     "tangleway/node/log/stored_log.py": "SQLite's check",
     "tangleway/runtime/links/broker_dialing.py": "aiomqtt's error",
@@ -47,12 +48,12 @@ def matched_sentences(text):
                 yield ast.unparse(node)
 
 
-def test_only_legacy_modules_branch_on_the_text_of_error_messages():
+def test_no_module_branches_on_the_text_of_error_messages():
     files = (path.relative_to(ROOT).as_posix() for path in sources(*PACKAGES))
     found = [
         f"{file}: {expression}"
         for file in files
-        if "old_names" not in file and file not in EXEMPT
+        if file not in EXEMPT
         for expression in matched_sentences((ROOT / file).read_text("utf-8"))
     ]
     if found:

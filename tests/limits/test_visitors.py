@@ -13,7 +13,7 @@ from tangleway.runtime import MemoryJournal
 from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.access import PlaceAccess
 from tests.limits.repeating import repeated
-from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm
+from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm, read_id
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.parked_visitors import SENSED
 from tests.support.kiosk.refused_visitors import DAY_S, SQUARE
@@ -33,7 +33,7 @@ async def test_strangers_cannot_link_their_prepaid_card_to_a_car_already_linked_
         async with aclosing(CardReaders(at.kiosk, ids)) as readers:
             await link(ids, readers, driver := await at.card(), car)
             for owner in flood.owners():
-                ids.expect(str(owner), **left, daily_limit=1)
+                ids.request_link(str(owner), **left, daily_limit=1)
             await readers.present(car)
 
             assert at.kiosk.sale_at("mill", "left").payer == driver
@@ -44,10 +44,10 @@ async def test_strangers_cannot_link_their_prepaid_card_to_a_car_already_linked_
 async def test_visitor_can_link_an_rfid_card_during_a_flood_of_link_requests(flood) -> None:
     """All of them link the visitor's id first."""
     ids = LinkedIds(MemoryJournal(), clock=ManualClock(), secret=b"s" * 32)
-    ids.expect("anna", **OUTLET, daily_limit=300)
+    ids.request_link("anna", **OUTLET, daily_limit=300)
     for owner in flood.owners():
-        ids.expect(str(owner), **OUTLET, daily_limit=1)
-    ids.note_read(TAG, **AT)
+        ids.request_link(str(owner), **OUTLET, daily_limit=1)
+    read_id(ids, TAG, **AT)
 
     for owner in range(flood.keys):
         await confirm(ids, str(owner))

@@ -77,10 +77,10 @@ def test_lowered_limit_frees_site_power_only_once_the_wallbox_has_applied_it():
     async def lower(bench):
         await plug_in(bench)
         await bench.flowed(100)
-        bench.backend.capacity.set(CapacitySource.OPERATOR, 5_000)
-        await bench.until(lambda: bench.backend.limits_w["odd"] <= 5_000, 10)
+        bench.backend.power.capacity.set(CapacitySource.OPERATOR, 5_000)
+        await bench.until(lambda: bench.backend.power.limits_w["odd"] <= 5_000, 10)
         for _ in range(60):
-            counts_w = max(bench.backend.limits_w["odd"], unconfirmed_w(bench.driver))
+            counts_w = max(bench.backend.power.limits_w["odd"], unconfirmed_w(bench.driver))
             flowed_w.append(bench.charger.outlet.power_w - counts_w)
             free_w.append(POWERS_W["evcc"] - counts_w)
             await bench.clock.sleep(0.5)
@@ -206,11 +206,11 @@ def test_a_current_below_the_minimum_pauses_the_sale(options):
     async def lower(bench):
         await plug_in(bench)
         await bench.flowed(100)
-        bench.backend.capacity.set(CapacitySource.OPERATOR, 5_000)
+        bench.backend.power.capacity.set(CapacitySource.OPERATOR, 5_000)
         assert await bench.until(lambda: not bench.charger.outlet.power_w, 200)
         await bench.clock.sleep(330)  # longer than a car may pause
         assert not bench.charger.outlet.power_w
-        bench.backend.capacity.set(CapacitySource.OPERATOR, 20_000)
+        bench.backend.power.capacity.set(CapacitySource.OPERATOR, 20_000)
 
     check_one_sale(sell_slowly(lower, **options))
 
@@ -224,7 +224,7 @@ def test_reduced_power_limit_reaches_the_wallbox_within_three_seconds():
     async def lower(bench):
         await plug_in(bench)
         await bench.flowed(100)
-        bench.backend.capacity.set(CapacitySource.OPERATOR, 5_000)
+        bench.backend.power.capacity.set(CapacitySource.OPERATOR, 5_000)
         assert await bench.until(lambda: bench.charger.outlet.power_w <= 5_000, 3)
 
     check_one_sale(sell_slowly(lower, wanted_wh=400))

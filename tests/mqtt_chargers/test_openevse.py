@@ -143,7 +143,7 @@ def test_single_phase_car_counts_as_a_third_of_the_chargers_reported_power():
         await bench.flowed(20)
         for phases in (1, 3):
             bench.backend.site.outlets["odd"].expect_car(phases=phases, power_w=0)
-            drawn_w.append((bench.backend.least_drawn_w, bench.charger.outlet.power_w))
+            drawn_w.append((bench.backend.power.least_drawn_w, bench.charger.outlet.power_w))
 
     play("openevse", watch, power_w=22_080, car_w=7_360, phases=3)
     (one_w, real_w), (three_w, _) = drawn_w

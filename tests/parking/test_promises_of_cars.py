@@ -261,7 +261,7 @@ def test_car_makes_its_promised_payment_to_a_car_park_of_an_older_release(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Earlier releases do that for a car that names its parking session."""
-    quote = ParkingSeller.quote
+    quote = ParkingSeller.offer_or_refuse
 
     def quote_without_place(seller: ParkingSeller, memory: DialogueState, call: Cfp, counter: None):
         return quote(seller, memory, replace(call, needs=replace(call.needs, place=UNSET)), counter)
@@ -271,7 +271,7 @@ def test_car_makes_its_promised_payment_to_a_car_park_of_an_older_release(
         await park.sleep(20)
         await park.world.ledger.start()
 
-    monkeypatch.setattr(ParkingSeller, "quote", quote_without_place)
+    monkeypatch.setattr(ParkingSeller, "offer_or_refuse", quote_without_place)
     park = bench.play(bench.car("anna", 60), script=scenario)
     assert (park.backend.status["promised"], len(park.exits)) == (0, 1)
     park.check()

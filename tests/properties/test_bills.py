@@ -19,7 +19,7 @@ from tangleway.negotiation import (
     Terms,
     Usage,
 )
-from tangleway.negotiation.bill import check_chunk, check_step, cost_at, extend, next_chunk
+from tangleway.negotiation.bill import check_chunk, check_step, extend, next_chunk
 from tests.support.dialogues.cast import TERMS
 
 POWER_W = TERMS.limits.power_w_max
@@ -220,6 +220,6 @@ def test_meter_readings_within_the_rated_power_always_pass_the_plausibility_chec
 def test_cost_at_a_reading_never_falls_and_ends_at_the_bill_total(
     terms: Terms, readings: list[Reading]
 ) -> None:
-    costs = [cost_at(terms, readings[0], reading) for reading in readings]
+    costs = [next_chunk(terms, Bill(), start=readings[0], end=each).cost for each in readings]
     assert costs == sorted(costs)
     assert billed(terms, readings).total == costs[-1]

@@ -10,12 +10,11 @@ seconds count once (P8).
 import asyncio
 import math
 import random
-from itertools import pairwise
 
 import msgspec
 from hypothesis import given, strategies as st
 
-from charger_agent import OutletStay as ChargingStay, share_power
+from charger_agent import share_power
 from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.policy import Pricing, present_tariff
 from parking_agent import ParkingPricing
@@ -106,29 +105,6 @@ def test_charger_register_never_falls_or_rises_faster_than_rated_power(
             before = after
 
     asyncio.run(play())
-
-
-@given(
-    steps=st.lists(st.tuples(st.floats(0, 3_000), st.booleans()), max_size=30),
-    began_s=seconds,
-    power_w=watts,
-)
-def test_charging_session_readings_pass_the_buyers_plausibility_check(
-    steps: list[tuple[float, bool]], began_s: float, power_w: int
-) -> None:
-    """P1, P8: its readings pass the payer's own check, and each second counts once."""
-    stay = ChargingStay(started_s=began_s, reserved_s=30)
-    readings = [stay.opening(energy_wh=0, at_us=0)]
-    now_s, energy_wh = began_s, 0.0
-    for step_s, idle in steps:
-        now_s += step_s
-        energy_wh += 0 if idle else power_w * step_s / 3_600
-        stay.advance(until_s=now_s, idle=idle)
-        readings.append(stay.reading(energy_wh=int(energy_wh), at_us=int(now_s * 1e6)))
-    for before, after in pairwise(readings):
-        check_step(before, after, power_w_max=power_w)
-    assert readings[-1].time_s + readings[-1].idle_s <= now_s - began_s
-    assert readings[-1].time_s + readings[-1].idle_s > now_s - began_s - 1.001 or not steps
 
 
 @given(steps=st.lists(seconds, max_size=30), booked_s=st.floats(1, 20_000))

@@ -9,11 +9,9 @@ from hypothesis import given, strategies as st
 from charger_agent.settings import OUTLETS_MAX
 from parking_agent.settings import BAYS_MAX
 from tangleway.runtime import Advert
-from tangleway.runtime.discovery.adverts import NEIGHBOURS_MAX
 from tangleway.runtime.discovery.place_names import (
     PlaceRange,
     is_in_ranges,
-    names_around,
     place_ranges,
 )
 from tangleway.runtime.sessions.selling import ADVERT_PLACES_MAX, _with_short_places
@@ -50,17 +48,6 @@ def test_advert_of_the_largest_allowed_site_still_lists_all_its_places() -> None
         assert all(advert.has_place(each) for each in names)
 
 
-@given(st.lists(st.tuples(st.sampled_from("ab"), st.integers(0, 12)), min_size=1), st.data())
-def test_looking_up_nearby_bays_returns_those_within_the_given_number_of_positions(
-    numbered: list[tuple[str, int]], data
-) -> None:
-    names = [*(f"{start}{number}" for start, number in sorted(set(numbered))), "yard", "roof"]
-    index, reach = data.draw(st.integers(0, len(names) - 1)), data.draw(st.integers(0, 4))
-    around = names_around(names[index], place_ranges(names), reach=reach)
-    assert around == [each for at, each in enumerate(names) if abs(at - index) <= reach]
-    assert names_around("a13", place_ranges(names), reach=reach) == []
-
-
 def advert_with(ranges: object) -> Advert:
     return msgspec.structs.replace(USUAL, details={"place_ranges": ranges})
 
@@ -70,7 +57,6 @@ def advert_with(ranges: object) -> Advert:
 )
 def test_malformed_ranges_in_an_advert_match_no_place(ranges: object) -> None:
     assert advert_with(ranges).has_place("a1") is None
-    assert advert_with(ranges).places_near("a1") == []
 
 
 PARTS = st.none() | st.integers() | st.floats() | NAMES
@@ -78,11 +64,6 @@ RANGES = st.tuples(st.sampled_from(["", "a", "a1"]), st.integers(), st.integers(
 
 
 @given(st.lists(RANGES | NAMES) | st.recursive(PARTS, st.lists), NAMES)
-def test_arbitrary_ranges_yield_a_bounded_number_of_nearby_places(
-    ranges: object, name: str
-) -> None:
+def test_arbitrary_ranges_never_raise_an_error(ranges: object, name: str) -> None:
     """Another program's ranges can be huge, overlap, or run backwards."""
-    advert = advert_with(ranges)
-    near = advert.places_near(name)
-    assert len(near) <= 2 * NEIGHBOURS_MAX + 1
-    assert name in near or not advert.has_place(name)
+    assert advert_with(ranges).has_place(name) in {True, False, None}

@@ -41,13 +41,25 @@ async def opened_twice(value: bytes) -> ParkedCar:
     return book.find(stay)
 
 
+WITHOUT_EFFECT = {
+    "counted_within_us",
+    "departure",
+    "excused_in_doubt",
+    "has_missed_exit",
+    "may_have_passed",
+    "unrecognised_exit_us",
+    "was_seen_entering",
+}
+"""Saved fields on which no bill and no barrier depends."""
+
+
 @pytest.mark.parametrize("text", [text for text, _ in WITH_WARNINGS], ids=range(len(WITH_WARNINGS)))
 async def test_old_parking_session_whose_car_may_have_left_loads_with_its_fields_unchanged(
     text: str,
 ) -> None:
     saved = msgspec.msgpack.decode(value := base64.b64decode(text))
     parked = await opened_twice(value)
-    del saved["excused_in_doubt"], saved["departure"]
+    saved = {name: value for name, value in saved.items() if name not in WITHOUT_EFFECT}
     assert parked.plate == msgspec.convert(saved.pop("plate"), Plate | None)
     now = {name: getattr(parked, name) for name in saved}
     assert msgspec.msgpack.decode(msgspec.msgpack.encode(now)) == saved

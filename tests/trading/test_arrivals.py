@@ -81,5 +81,5 @@ async def test_toll_price_is_agreed_at_most_12_hours_ahead() -> None:
     clock = ManualClock()
     seller = SITES[Service.TOLL](DevicePorts(clock=clock, random=random.Random(1)))
     memory = memory_of(Service.TOLL, Needs(arrival_us=clock.now_us() + 13 * 60 * MINUTE_US))
-    answer = seller.quote(memory, call_of(memory), None)
-    assert answer == "prices are agreed at most 12 hours ahead: ask again later"
+    answer = seller.offer_or_refuse(memory, call_of(memory), None)
+    assert answer.reason == "prices are agreed at most 12 hours ahead: ask again later"

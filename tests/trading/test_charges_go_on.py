@@ -186,7 +186,7 @@ async def test_car_unplugged_while_disconnected_frees_the_outlet_and_pays_on_rec
             await town.clock.sleep(200)
         memory = await session.result()
         assert memory.paid == memory.bill.total > START
-        assert shop.backend.delivered_wh == memory.bill.usage.energy_wh
+        assert shop.backend.overview.delivered_wh == memory.bill.usage.energy_wh
 
 
 async def test_a_buyer_that_never_pays_keeps_no_outlet(town: Town) -> None:
@@ -271,7 +271,7 @@ async def test_site_that_missed_the_stop_message_is_paid_for_all_the_energy_it_d
             await town.clock.sleep(300)
         memory = await session.result()
         assert memory.paid == memory.bill.total > START
-        assert shop.backend.delivered_wh == memory.bill.usage.energy_wh
+        assert shop.backend.overview.delivered_wh == memory.bill.usage.energy_wh
 
 
 async def test_charge_stopped_while_its_charger_is_offline_does_not_resume_when_it_is_back(

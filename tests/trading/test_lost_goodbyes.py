@@ -165,4 +165,4 @@ async def test_charge_stopped_while_disconnected_ends_when_the_connection_is_bac
             async with town.clock.timeout(WITHIN_S):
                 memory = await session.result()
             assert memory.paid == memory.bill.total > 0
-            assert shop.backend.delivered_wh == memory.bill.usage.energy_wh
+            assert shop.backend.overview.delivered_wh == memory.bill.usage.energy_wh

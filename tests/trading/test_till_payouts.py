@@ -179,4 +179,4 @@ async def test_till_from_an_early_backup_that_lacks_payouts_alerts_and_cars_keep
         with pytest.raises(RefusedError, match="keep your trip tokens"):
             await tokens.redeem(trip(2), 2)
         assert await tokens.count() == 2
-        assert "restore the latest journal" in till._runtime.problems["journal"]
+        assert "restore the latest journal" in till._runtime.faults["journal"]

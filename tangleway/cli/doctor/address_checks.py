@@ -23,6 +23,7 @@ from ledger_core import TanglewayError
 from parking_agent import ParkingSettings
 from tangleway.basics.daemon_executor import DaemonExecutor
 from tangleway.basics.quantity_text import kw_text
+from tangleway.capacity.building_load import MeterPower, PhasePowers
 from tangleway.capacity.drivers import ConnectionSetup, load_meter
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
 from tangleway.cli.doctor.seller_checks import SellerFindings, WarningLog, fetch_prices
@@ -271,8 +272,8 @@ def _read_meter(kind: str, options: Mapping[str, Any], *, subject: str) -> Machi
         values_w: list[float] = []
         has_value = asyncio.Event()
 
-        def receive(power_w: float) -> None:
-            values_w.append(power_w)
+        def receive(value: MeterPower) -> None:
+            values_w.append(PhasePowers.of(value).busiest_w)
             has_value.set()
 
         async def wait_for_value() -> None:

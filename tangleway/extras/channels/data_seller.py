@@ -181,7 +181,7 @@ class DataSeller(BaseSeller):
         if self._subscriptions:
             publisher.record_absence()
 
-    def publish(self, publisher: Publisher, content: bytes) -> None:
+    def publish(self, publisher: Publisher, content: bytes, topic: str = "") -> None:
         """Publish a message, and add it to the bills of all buyers that have its key.
 
         Raises:
@@ -192,7 +192,7 @@ class DataSeller(BaseSeller):
             self._needs_new_key = False
             publisher.end_slice()
 
-        publisher.publish(content)
+        publisher.publish(content, topic)
         self._published += 1
         for subscription in self._served:
             subscription.messages += 1

@@ -11,6 +11,7 @@ from tangleway.extras.channels.errors import ChannelError, MessageTooLargeError
 from tangleway.extras.channels.evidence import ReceiptEvidence
 from tangleway.extras.channels.history import SliceHistory
 from tangleway.extras.channels.publisher import Publisher
+from tangleway.extras.channels.sources import SourceMessage
 from tangleway.node import LedgerClient
 from tangleway.runtime import Clock, Link, PublishLink, ZmqPublisher, end_tasks
 
@@ -110,8 +111,8 @@ def _keep_receipts(commitments: Commitments, history: SliceHistory) -> None:
 
 
 async def publish_each(
-    messages: AsyncIterator[bytes],
-    publish: Callable[[bytes], object],
+    messages: AsyncIterator[SourceMessage],
+    publish: Callable[[bytes, str], object],
     *,
     left_out: Callable[[str], None],
 ) -> None:
@@ -119,14 +120,14 @@ async def publish_each(
 
     Args:
         messages: The source.
-        publish: Publishes one message.
+        publish: Publishes one message, given its content and its topic.
         left_out: Is called with the reason for a skipped message; for a full disk, only once until
             a message was published again.
     """
     reason = ""
-    async for content in messages:
+    async for content, topic in messages:
         try:
-            publish(content)
+            publish(content, topic)
             reason = ""
         except MessageTooLargeError as error:
             left_out(str(error))

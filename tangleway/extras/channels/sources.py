@@ -7,7 +7,7 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import CancelledError
 from contextlib import suppress
-from typing import Self
+from typing import NamedTuple
 
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.frames import MESSAGE_SIZE_MAX
@@ -28,16 +28,12 @@ CHANNEL_TOPICS = "tangleway/+/+/data/#"
 """The topics of all channels. They are no source, or a filter with `#` would feed itself."""
 
 
-class TopicMessage(bytes):
-    """A message's content with the MQTT topic that it came from, which the publisher signs too."""
+class SourceMessage(NamedTuple):
+    """A message that a source has delivered."""
 
-    topic: str
-
-    def __new__(cls, content: bytes, topic: str) -> Self:
-        """Add a topic to some content."""
-        message = super().__new__(cls, content)
-        message.topic = topic
-        return message
+    content: bytes
+    topic: str = ""
+    """The MQTT topic that it came from, which the publisher signs too."""
 
 
 def check_filter(topics: str) -> None:
@@ -60,7 +56,7 @@ async def messages_from(
     told: Callable[[str], None] = lambda _reason: None,
     pause: Callable[[], Awaitable[None]] | None = None,
     missed: Callable[[], None] = lambda: None,
-) -> AsyncIterator[bytes]:
+) -> AsyncIterator[SourceMessage]:
     """Yield messages as they arrive; pause regularly until the earlier ones were sent.
 
     Args:
@@ -92,10 +88,10 @@ async def messages_from(
 
 async def _live(
     topics: str, link: Link, *, on_skipped: Callable[[str], None], missed: Callable[[], None]
-) -> AsyncIterator[bytes]:
+) -> AsyncIterator[SourceMessage]:
     """Yield the new messages of a filter. A retained one may be days old, so it is not signed."""
     check_filter(topics)
-    waiting: asyncio.Queue[bytes] = asyncio.Queue(WAITING_MAX)
+    waiting: asyncio.Queue[SourceMessage] = asyncio.Queue(WAITING_MAX)
     # A link in memory delivers the retained messages while it subscribes. Of a custom link, it is
     # unknown which messages are retained.
     is_live = not isinstance(link, MemoryLink)
@@ -108,7 +104,7 @@ async def _live(
         if waiting.full():
             waiting.get_nowait()
             dropped += 1
-        waiting.put_nowait(TopicMessage(payload, topic))
+        waiting.put_nowait(SourceMessage(payload, topic))
 
     if isinstance(link, BrokerLink):
         link.listen_live(topics, add, began=missed)
@@ -125,7 +121,7 @@ async def _live(
         yield message
 
 
-async def _input_lines(on_skipped: Callable[[str], None]) -> AsyncIterator[bytes]:
+async def _input_lines(on_skipped: Callable[[str], None]) -> AsyncIterator[SourceMessage]:
     """Yield the lines of standard input, except those that are too long to hold in memory."""
     rest = b""
     is_skipping = False
@@ -135,14 +131,14 @@ async def _input_lines(on_skipped: Callable[[str], None]) -> AsyncIterator[bytes
             is_skipping = False
             del lines[0]
         for line in lines:
-            yield line.removesuffix(b"\r")
+            yield SourceMessage(line.removesuffix(b"\r"))
         if len(rest) > BLOCK_SIZE and not is_skipping:
             is_skipping = True
             on_skipped(f"a line has more than {BLOCK_SIZE} bytes: keep it under {MESSAGE_SIZE_MAX}")
         if is_skipping:
             rest = b""
     if rest:
-        yield rest
+        yield SourceMessage(rest)
 
 
 async def _input_blocks() -> AsyncIterator[bytes]:

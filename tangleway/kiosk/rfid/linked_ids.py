@@ -30,9 +30,6 @@ ID_NOTE = "kiosk id/"
 LINK_KEPT_US = 365 * US_PER_DAY
 """How long a link pays. Use does not renew it, because a car may have been sold. [µs]"""
 
-EARLIER_DAYS_MAX = 3
-"""Number of other days that `LinkedIds.count` keeps. A clock that jumps returns to one of them."""
-
 
 class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
     """The journal entry for the id of an RFID card or a car."""
@@ -52,8 +49,6 @@ class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
     """The limit of each card that `limits` does not name. [base units]"""
     is_shared: bool = False
     """Whether several people have linked their cars with this id."""
-
-    # Only programs that make their own sales set these, see `LinkedIds.count`.
     day: int = 0
     """The day to which `spent` belongs, in UTC. [days since 1970]"""
     spent: dict[str, int] = {}
@@ -195,14 +190,6 @@ class LinkedIds:
             key: each for key, each in (await self._notes.all()).items() if payer in each.payers
         }
 
-    async def linked_to(self, payer: str) -> int:
-        """Return the number of ids that are linked to a prepaid card."""
-        return len(await self.links_of(payer))
-
-    async def is_contested(self, payer: str) -> bool:
-        """Return whether an id of a prepaid card is linked to another one, too."""
-        return any(len(each.payers) > 1 for each in (await self.links_of(payer)).values())
-
     async def renew(self, payer: str, id_hash: str) -> None:
         """Let a link of a prepaid card last for a year from now."""
         async with self._one_at_a_time:
@@ -275,63 +262,3 @@ class LinkedIds:
 
     def _today(self) -> int:
         return self._clock.now_us() // US_PER_DAY
-
-    # For programs that read ids and make sales themselves. The kiosk calls none of these.
-
-    expect = request_link
-
-    def note_read(
-        self,
-        token: str,
-        *,
-        seller: str,
-        places: tuple[str, ...],
-        payer: str = "",
-        is_car: bool = False,
-    ) -> bool:
-        """Record that a station has read an id; return whether a visitor wants to link one there.
-
-        Args:
-            places: The outlets to which the id may belong. With several, nobody can link it.
-            payer: The prepaid card whose owner certainly has the id, if that is known. Then the
-                requests of other visitors are ignored.
-            is_car: Whether the id was read from a car, not from a card.
-        """
-        requests = [each for each in self.requests.at(seller, places) if payer in {"", each.payer}]
-        if len(places) == 1:
-            self.requests.record_id(requests, self.hash_of(token), is_car=is_car)
-        return bool(requests)
-
-    async def reserve(self, token: str, sale: str, amount: int) -> int:
-        """Count as much of an amount for a sale as the daily limit allows, and return that."""
-        async with self._one_at_a_time:
-            _, remaining = await self.payer_of(token)
-            amount = min(amount, remaining)
-            await self._save_counted(self.hash_of(token), sale, amount)
-        return amount
-
-    async def count(self, name: str, sale: str, amount: int) -> None:
-        """Save how much of an id's daily limit a sale uses.
-
-        Args:
-            name: The id's hash.
-            sale: The sale's number.
-            amount: It replaces an earlier amount for this sale. [base units]
-        """
-        async with self._one_at_a_time:
-            await self._save_counted(name, sale, amount)
-
-    async def _save_counted(self, id_hash: str, sale: str, amount: int) -> None:
-        if (linked := await self._notes.get(id_hash)) is None:
-            return
-
-        today = self._today()
-        days = linked.earlier | {linked.day: linked.spent}
-        day = next((day for day, amounts in days.items() if sale in amounts), today)
-        amounts = days.get(day, {}) | {sale: amount}
-        days[day] = {number: each for number, each in amounts.items() if each}
-
-        spent = days.pop(today, {})
-        earlier = dict([*days.items()][-EARLIER_DAYS_MAX:])
-        changed = msgspec.structs.replace(linked, day=today, spent=spent, earlier=earlier)
-        await self._notes.set(id_hash, changed)

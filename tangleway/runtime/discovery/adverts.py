@@ -16,7 +16,7 @@ import msgspec
 from ledger_core import KeyPair, verify_signature
 from ledger_core.units import US_PER_S
 from tangleway.basics.locations import BarrierLocation, GantryLocation, Location
-from tangleway.runtime.discovery.place_names import PlaceRange, is_in_ranges, names_around
+from tangleway.runtime.discovery.place_names import PlaceRange, is_in_ranges
 from tangleway.runtime.errors import AdvertError, EndpointError
 from tangleway.runtime.links import VERSION, Address, check_endpoint
 from tangleway.runtime.settings import Name, PublicKey
@@ -36,9 +36,6 @@ the same difference. [s]"""
 
 SERVICES_MAX = 16
 """The largest number of services in one advert; only a few exist."""
-
-NEIGHBOURS_MAX = 10
-"""How many places on each side of a place count as near it, at a large site."""
 
 
 _Time = Annotated[int, msgspec.Meta(ge=0, le=1 << 62)]
@@ -118,10 +115,6 @@ class Advert(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         if self._places:
             return name in self._places
         return is_in_ranges(name, self._place_ranges) if self._place_ranges else None
-
-    def places_near(self, name: str) -> list[str]:
-        """Return all outlets or bays of a small site, or those around one place of a large site."""
-        return list(self._places) or names_around(name, self._place_ranges, reach=NEIGHBOURS_MAX)
 
     @cached_property
     def _places(self) -> list[str]:

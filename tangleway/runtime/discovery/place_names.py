@@ -35,33 +35,3 @@ def is_in_ranges(name: str, ranges: Iterable[PlaceRange]) -> bool:
     number = int(match[2])
     numbered = (each for each in ranges if not isinstance(each, str))
     return any(each == start and first <= number <= last for each, first, last in numbered)
-
-
-def names_around(name: str, ranges: Iterable[PlaceRange], *, reach: int) -> list[str]:
-    """Return a name with up to `reach` names before and after it; none if no range contains it.
-
-    >>> names_around("bay-7", [("bay-", 1, 3), ("bay-", 7, 7), "yard"], reach=2)
-    ['bay-2', 'bay-3', 'bay-7', 'yard']
-    """
-    names: list[str] = []
-    match = _NUMBERED.fullmatch(name)
-    is_found = False
-    for each in ranges:
-        if isinstance(each, str):
-            names.append(each)
-            is_found = is_found or each == name
-            continue
-
-        # A range can have a billion names, so only those next to one number are written out.
-        start, first, last = each
-        number = first if is_found else last
-        if match is not None and is_in_ranges(name, [each]):
-            number = int(match[2])
-            is_found = True
-        numbers = range(max(first, number - reach), min(last, number + reach) + 1)
-        names += (f"{start}{number}" for number in numbers)
-
-    if not is_found:
-        return []
-    index = names.index(name)
-    return names[max(index - reach, 0) : index + reach + 1]

@@ -20,6 +20,7 @@ from tangleway.extras.channels import (
 )
 from tangleway.extras.channels.data_seller import MESSAGES_PER_SLICE
 from tangleway.extras.channels.scenario.gives_wrong_keys import KeepsKeys
+from tangleway.extras.channels.sources import SourceMessage
 from tangleway.negotiation import DialogueState, State
 from tangleway.runtime import (
     BrokerSettings,
@@ -83,14 +84,14 @@ class Town:
         settings = ChannelSettings(**self.common(name), price=PRICE, publish=self.places[name])
         readers = len(BUYERS) if kind is Publisher else 1
 
-        async def messages(_link: object) -> AsyncIterator[bytes]:
+        async def messages(_link: object) -> AsyncIterator[SourceMessage]:
             await until(lambda: agent.trade.status["readers"] == readers, "the buyers")
             for number in range(count):
                 if kind is not Publisher or number % MESSAGES_PER_SLICE == 0:
                     await SystemClock().sleep(0 if kind is Publisher else 0.01)
                 while kind is Publisher and agent.trade.status["readers"] < readers:
                     await SystemClock().sleep(0.001)  # a voucher is on its way
-                yield b"%d" % number
+                yield SourceMessage(b"%d" % number)
             await until(lambda: agent.trade.status["buyers"] == 0, "the end of all sales")
 
         async with open_runtime(settings, role=PUBLISHER_ROLE) as runtime:

@@ -179,7 +179,7 @@ async def test_purchase_is_refused_if_price_or_car_changed_and_is_never_made_twi
 async def link_to(at, ids, hold_up):
     """Link an id at outlet 1 to the card of a kiosk, once it was read there."""
     place = {"seller": "mill", "place": "1"}
-    ids.expect(at.card, **place, daily_limit=5 * TOKEN)
+    ids.request_link(at.card, **place, daily_limit=5 * TOKEN)
     hold_up()
     await until(lambda: ids.request_of(at.card, **place).read_us, "the id")
     read_us = ids.request_of(at.card, **place).read_us
@@ -194,7 +194,7 @@ async def test_rfid_tap_does_not_pay_for_a_car_plugged_in_long_before(
     async with counter(mill, mill.card()) as at:
         ids = LinkedIds(mill.street.car.journal, clock=mill.street.car.clock, secret=b"s" * 32)
         place = {"seller": "mill", "place": "1"}
-        ids.expect(at.card, **place, daily_limit=TOKEN)
+        ids.request_link(at.card, **place, daily_limit=TOKEN)
         held_up = PresentedId(token="04656B82", seller="mill", outlets=("1",))
         async with aclosing(CardReaders(at.kiosk, ids)) as reader:
             with pytest.raises(RefusedError, match="linked to no prepaid card"):

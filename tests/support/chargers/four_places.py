@@ -26,5 +26,5 @@ def four_places(runtime, seller, service, needs, *, role="charger"):
         "document": [alert.text for alert in status_of(model).alerts],
         "places": {each.labels["state"]: each.value for each in places.samples},
         "metrics": [each.labels["reason"] for each in faults.samples],
-        "refusal": seller.quote(memory, call_of(memory), None),
+        "refusal": seller.offer_or_refuse(memory, call_of(memory), None).reason,
     }

@@ -24,7 +24,7 @@ from tangleway.negotiation import (
     Terms,
     Voucher,
 )
-from tangleway.negotiation.bill import cost_at
+from tangleway.negotiation.bill import next_chunk
 
 NOW_US = 1_800_000_000_000_000
 """When every transcript begins. [µs since the Unix epoch]"""
@@ -115,7 +115,7 @@ def reading(wh: int, s: int, **registers: int) -> Reading:
 def chunks(*readings: Reading, terms: Terms = TERMS) -> tuple[Chunk, ...]:
     """Return the bill from the first reading over each of the others."""
     first = readings[0]
-    costs = [0, *(cost_at(terms, first, each) for each in readings[1:])]
+    costs = [0, *(next_chunk(terms, Bill(), start=first, end=each).cost for each in readings[1:])]
     return tuple(
         Chunk(start=start, end=end, cost=cost - before)
         for start, end, before, cost in zip(readings, readings[1:], costs, costs[1:], strict=False)

@@ -85,7 +85,7 @@ async def readers_with_links(at: TownKiosk, *payers: str) -> CardReaders:
     """Return the kiosk's readers, after these cards have linked the same id in this order."""
     readers = CardReaders(at.kiosk, ids := linked_ids(at))
     for payer in payers:
-        ids.expect(payer, **LEFT, daily_limit=2_000)
+        ids.request_link(payer, **LEFT, daily_limit=2_000)
     await readers.present(TAP)
     for payer in payers:
         assert await ids.link(payer, **LEFT, read_us=ids.request_of(payer, **LEFT).read_us)

@@ -21,7 +21,7 @@ def linked_ids(at: TownKiosk) -> LinkedIds:
 async def link(ids: LinkedIds, readers: CardReaders, payer: str, tap: PresentedId = TAP) -> None:
     """Link the id to a prepaid card, as its owner does at the left outlet."""
     at = {"seller": "mill", "place": "left"}
-    ids.expect(payer, **at, daily_limit=2_000)
+    ids.request_link(payer, **at, daily_limit=2_000)
     await readers.present(tap)
     request = ids.request_of(payer, **at)
     assert request is not None

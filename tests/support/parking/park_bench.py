@@ -4,7 +4,17 @@ import random
 
 from parking_agent import BarrierSettings, DevicePorts, Position
 from parking_agent.parking_seller import ParkingSeller
-from tangleway.negotiation import Cfp, DialogueState, Needs, Reading, Service, State, Terms, Usage
+from tangleway.negotiation import (
+    Cfp,
+    DialogueState,
+    Needs,
+    Reading,
+    Refusal,
+    Service,
+    State,
+    Terms,
+    Usage,
+)
 from tangleway.runtime import MemoryJournal
 from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -20,9 +30,11 @@ DAY_S = 86_400 / SPEED
 """A day of the scenario. [real s]"""
 
 
-def answer_of(seller: ParkingSeller, memory: DialogueState) -> Terms | str:
+def answer_of(seller: ParkingSeller, memory: DialogueState) -> Terms | Refusal | str:
     """Return what a request gets: an opening, an offer or a refusal."""
-    return seller.serve_at_barrier(memory, memory.call) or seller.quote(memory, memory.call, None)
+    return seller.serve_at_barrier(memory, memory.call) or seller.offer_or_refuse(
+        memory, memory.call, None
+    )
 
 
 class Park:
@@ -119,7 +131,7 @@ class SensedPark(Park):
         """Return what a driver is told who wants to leave now."""
         return await self.asks(terms, number, Needs(), stay=stay)
 
-    async def says_left(self, terms: Terms, number: int) -> Terms | str:
+    async def says_left(self, terms: Terms, number: int) -> Terms | Refusal | str:
         """Return what a driver is told who says that the car has left."""
         return await self.asks(terms, number, Needs(time_s=60, has_left=True), stay=terms.dialogue)
 
@@ -131,6 +143,8 @@ class SensedPark(Park):
         memory.partner, memory.call = terms.buyer, Cfp(service=Service.PARK, needs=needs, stay=stay)
         answer = answer_of(self.backend, memory)
         await pass_turns()
+        if isinstance(answer, Refusal):
+            return answer.reason
         if isinstance(answer, str):
             return answer
         offer = agreed(memory, answer)
@@ -139,7 +153,7 @@ class SensedPark(Park):
         return offer
 
 
-async def leaves_twice(park: SensedPark, terms: Terms, number: int) -> Terms | str:
+async def leaves_twice(park: SensedPark, terms: Terms, number: int) -> Terms | Refusal | str:
     """Let a driver pay, leave the sensor, come back and ask again; return the answer."""
     await park.comes()
     await park.pays(terms)

@@ -160,11 +160,11 @@ class Bench:
         memory = memory_of(Service.CHARGE, Needs(energy_wh=energy_wh, place="1"), self._dialogues)
         memory.partner = key_of(who).public_key
         memory.call = msgspec.structs.replace(call_of(memory), goes_on=goes_on, **call)
-        terms = self.backend.quote(memory, memory.call, None)
+        terms = self.backend.offer_or_refuse(memory, memory.call, None)
         if not isinstance(terms, Terms):
             return terms
         memory.terms = terms
-        return self.backend.reserve(terms) or memory
+        return self.backend.reserve_or_refuse(terms) or memory
 
     async def start(self, who: str = "anna", **order: object) -> DialogueState:
         sale = self.ask(who, **order)

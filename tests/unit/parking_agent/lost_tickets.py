@@ -23,7 +23,7 @@ def call(number: int) -> DialogueState:
 async def accept(park: SensedPark, number: int = 240) -> Terms:
     memory = call(number)
     terms = agreed(memory, park.backend.offer_or_refuse(memory, memory.call, None))
-    assert (terms.place, park.backend.reserve(terms)) == (NO_BAY, "")
+    assert (terms.place, park.backend.reserve_or_refuse(terms)) == (NO_BAY, None)
     await park.backend.arrived(memory)
     await park.backend.deliver(terms, 0)
     await park.backend.read(terms)

@@ -15,7 +15,7 @@ from parking_agent.drivers import SensorSetup
 from parking_agent.errors import DriverSilentError
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import SensorSettings
-from tangleway.negotiation import DialogueState, Needs, Service, State, Terms, Usage
+from tangleway.negotiation import DialogueState, Needs, Refusal, Service, State, Terms, Usage
 from tangleway.runtime import PRESENT_KEPT_S, DeliveryOverError, MemoryJournal
 from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.memories import call_of, memory_of
@@ -71,14 +71,14 @@ class Street:
         needs = Needs(time_s=3_600, **({"place": place} if place else {}))
         memory = memory_of(Service.PARK, needs, self._dialogues)
         memory.partner = key_of(who).public_key
-        terms = self.backend.quote(memory, call_of(memory), None)
+        terms = self.backend.offer_or_refuse(memory, call_of(memory), None)
         memory.terms = terms if isinstance(terms, Terms) else None
         return memory, terms
 
     def place(self, who: str, place: str = "") -> str:
         """Return which bay somebody is offered, or why none."""
         _, terms = self.ask(who, place)
-        return terms if isinstance(terms, str) else terms.place
+        return terms.reason if isinstance(terms, Refusal) else terms.place
 
 
 @pytest.fixture
@@ -204,7 +204,7 @@ async def test_the_bill_ends_when_the_sensor_sees_the_car_leave(street: Street) 
 
     way_out = memory_of(Service.PARK, Needs(), 9)
     call = replace(call_of(way_out), stay=terms.dialogue)
-    rest = street.backend.quote(way_out, call, None).tariff.cost(Usage())
+    rest = street.backend.offer_or_refuse(way_out, call, None).tariff.cost(Usage())
     assert memory.paid + rest == pytest.approx(terms.tariff.cost(Usage(time_s=314)), abs=2)
 
 

@@ -15,6 +15,7 @@ from tangleway.negotiation import (
     Cfp,
     DialogueState,
     Needs,
+    Refusal,
     Service,
     State,
     Terms,
@@ -30,9 +31,9 @@ from tests.unit.parking_agent.lost_tickets import DAY_PRICE, accept, buy, call
 def price(park: SensedPark) -> int | str:
     """Return the price of a lost ticket, or the refusal."""
     memory = call(250)
-    answer = park.backend.quote(memory, memory.call, None)
+    answer = park.backend.offer_or_refuse(memory, memory.call, None)
     park.backend.forget_offer(memory.dialogue)
-    return answer if isinstance(answer, str) else answer.tariff.cost(Usage())
+    return answer.reason if isinstance(answer, Refusal) else answer.tariff.cost(Usage())
 
 
 @pytest.fixture

@@ -19,7 +19,7 @@ from parking_agent.operator_console import (
     SiteStanding,
     Verb,
 )
-from tangleway.negotiation import Needs, Service
+from tangleway.negotiation import Needs, Service, Terms
 from tangleway.runtime import DriverSilentError, MemoryJournal
 from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.dialogues.memories import call_of, memory_of
@@ -61,7 +61,7 @@ class Site:
     def offers(self) -> bool:
         """Say whether a car is offered a crossing."""
         memory = memory_of(Service.TOLL, Needs())
-        return not isinstance(self.backend.quote(memory, call_of(memory), None), str)
+        return isinstance(self.backend.offer_or_refuse(memory, call_of(memory), None), Terms)
 
 
 @pytest.fixture

@@ -65,7 +65,7 @@ async def test_simultaneous_buyers_are_offered_different_bays_while_there_are_en
         terms = agreed(memory, park.backend.offer_or_refuse(memory, call_of(memory), None))
         places.append(terms.place)
     assert places == ["bay-1", "bay-2", "bay-1"]
-    again = park.backend.quote(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
+    again = park.backend.offer_or_refuse(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
     assert agreed(memories[1], again).place == places[1]
 
 
@@ -347,9 +347,11 @@ async def test_car_with_no_recorded_entry_can_pay_to_exit_only_under_soft_anti_p
         await park.backend.open()
         await park.pass_time(1_800)
         memory = memory_of(Service.PARK, Needs())
-        quote = park.backend.quote(memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""), None)
+        quote = park.backend.offer_or_refuse(
+            memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""), None
+        )
         if rule is Passback.HARD:
-            assert quote == "this car has not entered: check which car is at the exit"
+            assert quote.reason == "this car has not entered: check which car is at the exit"
             continue
         terms = agreed(memory, quote)
         assert terms.tariff.cost(Usage()) == HOUR_PRICE // 2
@@ -422,8 +424,8 @@ async def test_entry_offline_at_startup_is_out_of_service_until_it_connects() ->
         await park.backend.open()
         await pass_turns()
         assert park.backend.status["faults"] == {"entry": "the relay is away: see to its power"}
-        refusal = park.backend.quote(memory, call_of(memory), None)
-        assert refusal == "the entry is out of service: the relay is away"
+        refusal = park.backend.offer_or_refuse(memory, call_of(memory), None)
+        assert refusal.reason == "the entry is out of service: the relay is away"
         await park.clock.advance(RETRY_DELAY_S)
         assert len(attempts) == 2
         await park.clock.advance(RETRY_DELAY_S)
@@ -437,6 +439,6 @@ async def test_no_bay_is_sold_while_the_entry_is_out_of_service(park: Park) -> N
     terms = await park.enter()
     park.backend._entry.outage = "gate 'entry': nothing answered: see to its power"  # type: ignore[attr-defined]
     memory = memory_of(Service.PARK, NEEDS, 2)
-    refusal = park.backend.quote(memory, call_of(memory), None)
-    assert refusal == "the entry is out of service: gate 'entry': nothing answered"
+    refusal = park.backend.offer_or_refuse(memory, call_of(memory), None)
+    assert refusal.reason == "the entry is out of service: gate 'entry': nothing answered"
     assert (await park.backend.read(terms)).time_s >= 0

@@ -283,8 +283,8 @@ async def test_wrong_service_or_vehicle_class_is_declined_with_a_reason(
 
 async def test_counter_offer_for_a_toll_is_refused(lane: Gate) -> None:
     memory = memory_of(Service.TOLL, Needs())
-    answer = lane.backend.quote(memory, call_of(memory), counter(tariff(flat=1)))
-    assert answer == "tolls are not negotiable"
+    answer = lane.backend.offer_or_refuse(memory, call_of(memory), counter(tariff(flat=1)))
+    assert answer.reason == "tolls are not negotiable"
 
 
 async def test_gate_opens_only_once_the_toll_is_paid(lane: Gate) -> None:

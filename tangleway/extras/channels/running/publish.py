@@ -148,10 +148,10 @@ class _Feed:
         links = self._links
         return links.speaker is not None or (links.link is not None and links.link.is_up)
 
-    def _publish(self, content: bytes) -> None:
+    def _publish(self, content: bytes, topic: str) -> None:
         self._has_published = True
         self._apply_readers()
-        self._publisher.publish(content)
+        self._publisher.publish(content, topic)
 
     async def _pause(self) -> None:
         """Wait until all is sent, but not for an offline broker if that would lose more."""

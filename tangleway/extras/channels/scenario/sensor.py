@@ -21,6 +21,7 @@ from tangleway.extras.channels import (
     PublisherAgent,
 )
 from tangleway.extras.channels.frames import SliceKey, signed_key_bytes
+from tangleway.extras.channels.sources import SourceMessage
 from tangleway.runtime import Address, AgentKind, Runtime, SubscribeLink, TopicKind
 
 # The middle of the rush hour, and its duration. [simulated s]
@@ -76,7 +77,7 @@ class Sensor:
         """Measure and sell until cancelled."""
         await self._agent.run()
 
-    async def _count_free_bays(self, link: SubscribeLink) -> AsyncIterator[bytes]:
+    async def _count_free_bays(self, link: SubscribeLink) -> AsyncIterator[SourceMessage]:
         """Yield the number of free bays, from the car park's telemetry."""
         settings = self._settings
         latest = b""
@@ -95,9 +96,9 @@ class Sensor:
         while True:
             await self._runtime.clock.sleep_story(settings.every_s)
             if latest:
-                yield latest
+                yield SourceMessage(latest)
 
-    async def _measure_air_quality(self, _link: SubscribeLink) -> AsyncIterator[bytes]:
+    async def _measure_air_quality(self, _link: SubscribeLink) -> AsyncIterator[SourceMessage]:
         """Yield the concentration of particulate matter."""
         clock = self._runtime.clock
         chance = self._runtime.random
@@ -105,7 +106,7 @@ class Sensor:
             await clock.sleep_story(self._settings.every_s)
             rush = math.exp(-(((clock.story_s() - RUSH_S) / RUSH_LASTS_S) ** 2))
             pm2_5 = round(CLEAN + DIRTY * rush + chance.uniform(-1, 1), 1)
-            yield msgspec.json.encode({"pm2_5": pm2_5})
+            yield SourceMessage(msgspec.json.encode({"pm2_5": pm2_5}))
 
 
 KIND = AgentKind(role=PUBLISHER_ROLE, settings_type=StreetSensorSettings, agent_type=Sensor)

@@ -56,13 +56,13 @@ async def test_a_charger_that_ignores_its_limit_causes_no_lasting_overload() -> 
     over_s = []
     for turn in range(20):
         await site.run(READ_S, *cars)
-        if sum(site.backend.powers_w.values()) > SITE_W:
+        if sum(site.backend.power.powers_w.values()) > SITE_W:
             over_s.append((turn + 1) * READ_S)
     assert 0 < max(over_s) <= EXCEEDS_S + 2 * READ_S
     site.backend.site.capacity_w = SITE_W // 2
     site.backend.power.share(site_power_w=SITE_W // 2)
     await site.run(2 * READ_S, *cars)
-    assert sum(site.backend.powers_w.values()) <= SITE_W // 2
+    assert sum(site.backend.power.powers_w.values()) <= SITE_W // 2
 
 
 async def test_charge_ends_if_a_charger_that_ignores_limits_needs_more_than_the_site_has() -> None:
@@ -124,7 +124,7 @@ async def test_power_of_a_car_without_a_sale_is_counted_once_with_or_without_a_s
     assert car.place == "a"
     await site.run(3 * WATCH_S * SPEED, car)
     await end_tasks(watching)
-    assert site.backend.powers_w["a"] == (0 if meter is None else SITE_W)
+    assert site.backend.power.powers_w["a"] == (0 if meter is None else SITE_W)
 
 
 class Hosting(SimulatedCharger):

@@ -87,7 +87,7 @@ async def test_single_phase_car_gets_the_current_that_its_grid_phase_can_carry(
     site = Site(outlets=outlets(3, rotations=rotations, car_phases=1), site_power_w=SITE_W)
     needs = Needs(energy_wh=50_000, power_w_max=7_360, phases=said)
     await charging(site, needs, 7_360)
-    assert set(site.backend.powers_w.values()) == {each_w}
+    assert set(site.backend.power.powers_w.values()) == {each_w}
 
 
 async def test_car_using_more_phases_than_declared_does_not_overload_the_site() -> None:
@@ -95,7 +95,7 @@ async def test_car_using_more_phases_than_declared_does_not_overload_the_site() 
     site = Site(outlets=outlets(3, rotations=ROTATED), site_power_w=SITE_W)
     cars = await charging(site, Needs(energy_wh=50_000, power_w_max=22_000, phases=1))
     await site.run(30, *cars)
-    assert sum(site.backend.powers_w.values()) <= SITE_W
+    assert sum(site.backend.power.powers_w.values()) <= SITE_W
 
 
 async def test_phase_is_not_overloaded_by_a_two_phase_car_that_declared_one_phase() -> None:
@@ -113,7 +113,7 @@ async def test_phase_is_not_overloaded_by_a_two_phase_car_that_declared_one_phas
         await site.backend.deliver(terms, 7_360)
         cars.append(terms)
     await site.run(60, *cars)
-    drawn_w = site.backend.powers_w
+    drawn_w = site.backend.power.powers_w
     assert drawn_w["a"] / 2 + drawn_w["b"] <= FUSE_A * VOLTS
     assert min(drawn_w.values()) >= FUSE_A * VOLTS / 2
 
@@ -121,7 +121,7 @@ async def test_phase_is_not_overloaded_by_a_two_phase_car_that_declared_one_phas
 async def test_building_load_reduces_the_current_available_on_each_phase() -> None:
     """It draws 10 A on each phase, so a car on one phase gets 22 A there, not all that is left."""
     site = Site(outlets=outlets(1, rotations=ROTATED), site_power_w=SITE_W)
-    site.backend.capacity.set(CapacitySource.METER, 22 * VOLTS * 3)
+    site.backend.power.capacity.set(CapacitySource.METER, 22 * VOLTS * 3)
     watching = asyncio.create_task(site.backend.watch())
     await charging(site, Needs(energy_wh=50_000, power_w_max=22_000))
     await end_tasks(watching)

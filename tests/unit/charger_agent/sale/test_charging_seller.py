@@ -90,7 +90,7 @@ async def test_simultaneous_buyers_are_offered_different_outlets(site: Site) -> 
         terms = agreed(memory, site.backend.offer_or_refuse(memory, call_of(memory), None))
         places.append(terms.place)
     assert places == ["left", "right", "left"]
-    again = site.backend.quote(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
+    again = site.backend.offer_or_refuse(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
     assert agreed(memories[1], again).place == places[1]
 
 
@@ -98,7 +98,7 @@ async def test_counter_offer_above_the_price_floor_is_accepted(site: Site) -> No
     """Down to the floor of what was offered, whatever the load is meanwhile."""
     memory = memory_of(Service.CHARGE, NEEDS)
     memory.terms = agreed(memory, site.backend.offer_or_refuse(memory, call_of(memory), None))
-    terms = site.backend.quote(memory, call_of(memory), counter(tariff(energy=370)))
+    terms = site.backend.offer_or_refuse(memory, call_of(memory), counter(tariff(energy=370)))
     assert agreed(memory, terms).tariff == tariff(energy=370)
 
 
@@ -207,8 +207,8 @@ async def test_a_fault_at_arrival_takes_the_outlet_out_of_service_for_a_while() 
     with pytest.raises(DriverFaultedError, match="'left' is faulted: ground failure"):
         await site.backend.arrived(memory)
     other = memory_of(Service.CHARGE, NEEDS, 2)
-    refusal = site.backend.quote(other, call_of(other), None)
-    assert refusal == "no outlet is free, 1 out of service: ground failure"
+    refusal = site.backend.offer_or_refuse(other, call_of(other), None)
+    assert refusal.reason == "no outlet is free, 1 out of service: ground failure"
     await site.pass_time(RETRY_S)
     assert isinstance(site.backend.offer_or_refuse(other, call_of(other), None), Terms)
 
@@ -231,11 +231,11 @@ async def test_neither_energy_nor_time_is_billed_during_a_pause(site: Site) -> N
 @pytest.mark.heavy
 async def test_a_deferred_car_is_not_billed_for_its_wait(site: Site) -> None:
     terms = await site.charge()
-    site.backend.defer_charging(frozenset({terms.place}))
+    site.backend.power.defer_charging(frozenset({terms.place}))
     await site.run(30, terms)  # Until the power has gone down.
     (waited,) = await site.run(7_200, terms)
     assert (waited.energy_wh, waited.time_s, waited.idle_s) == (0, 0, 0)
-    site.backend.defer_charging(frozenset())
+    site.backend.power.defer_charging(frozenset())
     await site.run(30, terms)
     (used,) = await site.run(60, terms)
     assert used.time_s == pytest.approx(60, abs=1)
@@ -333,12 +333,14 @@ async def test_a_restart_tolerates_an_outlet_that_was_removed_from_the_settings(
 async def test_the_cars_limits_follow_the_grid_operators_limit(site: Site) -> None:
     first, second = await site.charge(1), await site.charge(2, 11_000)
     watching = asyncio.create_task(site.backend.watch())
-    site.backend.capacity.set(CapacitySource.OPERATOR, 10_000, valid_for_s=15, guaranteed_w=4_200)
+    site.backend.power.capacity.set(
+        CapacitySource.OPERATOR, 10_000, valid_for_s=15, guaranteed_w=4_200
+    )
     await pass_turns()
     assert site.limits_w() == {"left": 5_000, "right": 5_000}
     await site.pass_time(6)  # Devices are told before it is over.
     assert site.limits_w() == {"left": 2_100, "right": 2_100}
-    site.backend.capacity.withdraw(CapacitySource.OPERATOR)
+    site.backend.power.capacity.withdraw(CapacitySource.OPERATOR)
     await pass_turns()
     for terms in (first, second, first):
         await site.backend.read(terms)

@@ -14,7 +14,6 @@ from charger_agent import (
     DriverSetup,
     DriverSilentError,
     OutletSettings,
-    OutletStay,
     StopReason,
     session_token,
 )
@@ -34,44 +33,21 @@ from charger_agent.outlet_meter import (
 )
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
-from tangleway.negotiation import Bill, Chunk, DialogueState, Needs, Reading, Service, State, Terms
+from tangleway.negotiation import (
+    Bill,
+    Chunk,
+    DialogueState,
+    Needs,
+    Reading,
+    Refusal,
+    Service,
+    State,
+    Terms,
+)
 from tangleway.runtime import DeliveryOverError, DevicePorts, driver_class
 from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
-
-
-def test_each_second_counts_as_charging_time_or_idle_time() -> None:
-    stay = OutletStay(started_s=100, reserved_s=59.9)
-    assert stay.opening(energy_wh=5, at_us=1) == Reading(at_us=1, energy_wh=5)
-    stay.advance(until_s=160.7, idle=False)
-    stay.advance(until_s=200.2, idle=True)
-    reading = stay.reading(energy_wh=8, at_us=2)
-    assert reading == Reading(at_us=2, energy_wh=8, time_s=60, idle_s=40, reserved_s=59)
-
-
-def test_fractions_of_seconds_are_not_lost_when_counting_charging_and_idle_time() -> None:
-    stay = OutletStay(started_s=0)
-    for step in range(1, 101):
-        stay.advance(until_s=step * 0.3, idle=step % 2 == 0)
-    reading = stay.reading(energy_wh=0, at_us=0)
-    assert reading.time_s + reading.idle_s == 30
-
-
-def test_clock_set_back_does_not_change_the_counted_time() -> None:
-    stay = OutletStay(started_s=0)
-    stay.advance(until_s=10, idle=False)
-    stay.advance(until_s=3, idle=True)
-    assert stay.reading(energy_wh=0, at_us=0) == Reading(at_us=0, time_s=10)
-
-
-def test_energy_and_time_counters_continue_from_the_last_reading_after_a_restart() -> None:
-    before = Reading(at_us=1, energy_wh=50, time_s=60, idle_s=5, reserved_s=7)
-    stay = OutletStay(started_s=500, reserved_s=99, before=before)
-    stay.advance(until_s=502, idle=True)
-    expected = Reading(at_us=2, energy_wh=51, time_s=60, idle_s=7, reserved_s=7)
-    assert stay.reading(energy_wh=51, at_us=2) == expected
-
 
 POWER_W = 22_000
 SLICE_WH = 367
@@ -496,8 +472,8 @@ async def test_an_outlet_is_out_of_service_only_while_its_device_is_offline(rig:
         rig.device.is_away = is_far
         await pass_turns()
         await rig.clock.advance(WATCH_S)
-        offer = rig.backend.quote(memory, call_of(memory), None)
-        assert isinstance(offer, str) is is_far, offer
+        offer = rig.backend.offer_or_refuse(memory, call_of(memory), None)
+        assert isinstance(offer, Refusal) is is_far, offer
     watching.cancel()
 
 
@@ -509,7 +485,7 @@ async def test_device_offline_at_startup_is_connected_later(
     late.device.is_away = True
     await late.backend.open()
     memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000), 2)
-    assert isinstance(late.backend.quote(memory, call_of(memory), None), str)
+    assert isinstance(late.backend.offer_or_refuse(memory, call_of(memory), None), Refusal)
     watching = asyncio.create_task(late.backend.watch())
     await pass_turns()
     late.device.is_away = False

@@ -8,7 +8,7 @@ from charger_agent import DriverError
 from charger_agent.outlet_meter import BEGINS_S
 from charger_agent.sale.delivery import NO_CABLE
 from charger_agent.visit import PLUG_IN_TIMEOUT_S
-from tangleway.negotiation import DialogueState, ElementKind, StopReason
+from tangleway.negotiation import DialogueState, ElementKind, Refusal, StopReason
 from tangleway.runtime import DeliveryOverError
 from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
 
@@ -103,7 +103,7 @@ async def test_car_plugged_in_just_before_the_timeout_charges() -> None:
         bench.device.plug_in()
         await bench.wait(10, sale)
         assert (bench.backend.delivery_state(sale.terms).obstacle, billed_wh(sale)) == ("", 100)
-        assert isinstance(bench.ask("ben"), str)
+        assert isinstance(bench.ask("ben"), Refusal)
 
 
 async def test_newly_plugged_car_gets_no_power_while_the_sale_is_paused_for_a_missing_payment() -> (
@@ -124,7 +124,7 @@ async def test_another_car_cannot_charge_on_the_bill_of_an_absent_buyer(goes_on:
     async with Bench() as bench:
         absent = await bench.start(goes_on=goes_on)
         await bench.wait(IN_TIME_S, absent)
-        assert isinstance(bench.ask("ben"), str)
+        assert isinstance(bench.ask("ben"), Refusal)
         with pytest.raises(DeliveryOverError, match=NO_CABLE):
             await bench.wait(1, absent)
         await bench.stop(absent)

@@ -23,7 +23,7 @@ from charger_agent.sale.outlet_watch import (
     unlimited_loss_warning,
 )
 from charger_agent.suspicions import BACK_OFFS_S, CABLES_NOTE
-from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
+from tangleway.negotiation import DialogueState, Needs, Refusal, Service, State, StopReason, Terms
 from tangleway.runtime import DevicePorts, MemoryJournal, SystemClock
 from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.settings.log_lines import for_programs
@@ -52,10 +52,10 @@ class Site:
         self.devices = Wallbox.made
         self.dialogues = 0
 
-    def offer(self) -> Terms | str:
+    def offer(self) -> Terms | Refusal:
         """Return what a car is offered."""
         memory = self._memory(255)
-        return self.backend.quote(memory, call_of(memory), None)
+        return self.backend.offer_or_refuse(memory, call_of(memory), None)
 
     def _memory(self, dialogue: int) -> DialogueState:
         """Return a new dialogue with the one buyer that comes here."""
@@ -126,7 +126,7 @@ async def test_a_fault_in_a_session_takes_the_outlet_out_of_service(site: Site) 
     await site.end(terms, StopReason.FAULT)
     for _ in range(100):
         await site.clock.advance(WATCH_S)
-        assert site.offer() == "no outlet is free, 1 out of service: ground failure"
+        assert site.offer().reason == "no outlet is free, 1 out of service: ground failure"
         assert "ground failure" in site.backend.status["faults"]["000"]  # type: ignore[index]
     site.devices["000"].fault = ""
     await site.clock.advance(2 * WATCH_S)
@@ -154,7 +154,7 @@ async def test_an_outlet_that_delivers_nothing_is_not_sold_repeatedly(
         assert [each["reason"] for each in log if each["log_level"] == "warning"] == [str(error)]
         assert opening.energy_wh == 0
         began_s = site.clock.story_s()
-        while isinstance(site.offer(), str):
+        while isinstance(site.offer(), Refusal):
             await site.clock.advance(WATCH_S)
         idle_s.append(site.clock.story_s() - began_s)
     assert idle_s == [pytest.approx(each, abs=2 * WATCH_S) for each in BACK_OFFS_S[1:]]
@@ -181,7 +181,7 @@ async def test_outlet_that_stopped_delivering_is_offered_again_after_a_back_off(
         await site.end(terms, StopReason.FAULT)
         device.is_stuck = False
         await site.clock.advance(rest_s - 5)
-        assert isinstance(site.offer(), str)
+        assert isinstance(site.offer(), Refusal)
         await site.clock.advance(10)
         assert isinstance(site.offer(), Terms)
 
@@ -237,7 +237,7 @@ async def test_outlet_found_offline_when_the_buyer_arrives_is_no_longer_offered(
     site.devices["000"].is_away = True
     with pytest.raises(DriverSilentError):
         await site.backend.arrived(memory)
-    assert site.offer() == "no outlet is free, 1 out of service: it is away"
+    assert site.offer().reason == "no outlet is free, 1 out of service: it is away"
 
 
 async def test_offline_device_delays_site_startup_only_once() -> None:

@@ -4,7 +4,7 @@ from contextlib import nullcontext
 
 import pytest
 
-from tangleway.negotiation import CarDetails, Cause, Cfp, Needs, Service, cause_of
+from tangleway.negotiation import CarDetails, Cause, Cfp, Needs, Refusal, Service
 from tangleway.runtime import DeliveryOverError, DriverError
 from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
 
@@ -26,9 +26,9 @@ def named(bench, **call):
 def why_over(bench, plug_in, *, has_charged=False):
     """Return why the site refuses a bound purchase for good; None if it may go on."""
     answer = bench.ask("anna", car=CarDetails(plug_in=plug_in), is_rest=has_charged)
-    if not isinstance(answer, str):
+    if not isinstance(answer, Refusal):
         bench.backend.site.outlets["1"].release(answer.dialogue)
-    cause = cause_of(answer) if isinstance(answer, str) else None
+    cause = answer.cause if isinstance(answer, Refusal) else None
     return cause if cause in {Cause.NO_CABLE, Cause.OTHER_CAR_CAME} else None
 
 

@@ -11,7 +11,7 @@ from charger_agent.drivers import ConnectionState
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
 from charger_agent.visit import PLUG_IN_TIMEOUT_S
-from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
+from tangleway.negotiation import DialogueState, Needs, Refusal, Service, State, StopReason, Terms
 from tangleway.runtime import DeliveryOverError, DevicePorts, MemoryJournal, PlaceTakenError
 from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.access import LEFT_S, PRESENT_KEPT_S
@@ -72,14 +72,14 @@ class Site:
         )
         memory = memory_of(Service.CHARGE, needs, self._dialogues)
         memory.partner = key_of(who).public_key
-        terms = self.backend.quote(memory, call_of(memory), None)
+        terms = self.backend.offer_or_refuse(memory, call_of(memory), None)
         memory.terms = terms if isinstance(terms, Terms) else None
         return memory, terms
 
     def place(self, who: str, place: str = "", *, in_s: int = 0) -> str:
         """Return which outlet somebody is offered, or why none."""
         _, terms = self.ask(who, place, in_s=in_s)
-        return terms if isinstance(terms, str) else terms.place
+        return terms.reason if isinstance(terms, Refusal) else terms.place
 
     async def charge(self, who: str, place: str = "") -> None:
         """Let somebody buy some energy."""

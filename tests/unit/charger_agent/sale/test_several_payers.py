@@ -161,7 +161,7 @@ async def test_another_buyer_can_take_over_an_outlet_from_a_sale_that_delivers_n
     async with Bench() as bench:
         stalled = await stall(bench, trick)
         await bench.wait(PAUSED_MAX_S - 10, stalled)
-        assert bench.ask("anna") == "outlet '1' is occupied"
+        assert bench.ask("anna").reason == "outlet '1' is occupied"
         await bench.wait(20, stalled)
         assert isinstance(bench.ask("neighbour"), DialogueState)
         await bench.wait(1, stalled)  # An agreement alone ends nothing.
@@ -210,7 +210,7 @@ async def test_car_waiting_for_solar_power_keeps_its_outlet() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         bench.device.is_full = True  # This device ignores its limit of 0.
-        bench.backend.defer_charging(frozenset({"1"}))
+        bench.backend.power.defer_charging(frozenset({"1"}))
         sale = await bench.start("anna")
         await bench.wait(PAUSED_MAX_S + 60, sale)
         assert bench.backend.delivery_state(sale.terms).holds_back
@@ -236,11 +236,11 @@ async def test_every_refusal_of_an_occupied_outlet_carries_the_place_taken_code(
         early = bench.ask("anna")
         bench.backend.site.outlets["1"].release(early.dialogue)
         await bench.wait(5, sale := await bench.start("stranger"))
-        refusals = [bench.ask("anna"), bench.backend.reserve(early.terms)]
+        refusals = [bench.ask("anna"), bench.backend.reserve_or_refuse(early.terms)]
         await bench.stop(sale)
         with pytest.raises(PlaceTakenError) as taken:
             await bench.backend.arrived(early)
-    for each in (*refusals, str(taken.value)):
+    for each in (*(it.coded_reason for it in refusals), str(taken.value)):
         assert ending_to_send(each) == ending_in(each) == Ending.PLACE_TAKEN
 
 

@@ -53,17 +53,13 @@ def test_quorum_size_is_the_smallest_that_is_byzantine_safe() -> None:
 @pytest.mark.parametrize(
     ("count", "liars", "crashes"), [(1, 0, 0), (2, 1, 0), (3, 0, 1), (4, 1, 1), (7, 2, 2)]
 )
-def test_policy_reports_how_many_crashes_and_dishonest_validators_it_tolerates(
+def test_default_quorum_tolerates_crashes_and_dishonest_validators(
     count: int, liars: int, crashes: int
 ) -> None:
     """Three validators tolerate a crash, four a dishonest one."""
-    keys = tuple(
-        validator_key(f"v{number}", KeyPair.from_seed(bytes([number]) * 32).public_key)
-        for number in range(count)
-    )
-    policy = Policy(POLICY.log, keys, quorum_size(count))
-    assert policy.crashes_tolerated == crashes
-    assert policy.liars_tolerated == liars
+    quorum = quorum_size(count)
+    assert count - quorum == crashes
+    assert 2 * quorum - count - 1 == liars  # Any two quorums share an honest validator.
 
 
 @pytest.mark.parametrize("names", list(combinations(NAMES, 3)), ids=" ".join)
@@ -129,7 +125,6 @@ def test_cosigned_checkpoint_without_the_logs_signature_is_refused() -> None:
 def test_policy_without_validators_needs_only_the_logs_signature() -> None:
     policy = Policy(POLICY.log)
     assert verify_checkpoint(NOTE, policy).signed_at_s == {}
-    assert (policy.liars_tolerated, policy.crashes_tolerated) == (-1, 0)
 
 
 @pytest.mark.parametrize("quorum", [-1, 0, 5])

@@ -74,7 +74,6 @@ def test_policy_file_lists_all_validators_and_the_quorum(
     assert list(policy.validators) == [
         validator_key(operator.name, operator.key_pair.public_key) for operator in cast.operators
     ]
-    assert (policy.liars_tolerated, policy.crashes_tolerated) == (1, 1)
 
 
 def test_default_quorum_follows_the_validator_count_and_a_too_high_one_is_refused(

@@ -78,18 +78,6 @@ def test_version_option_prints_the_distributions_version(
     assert capsys.readouterr().out == f"tangleway {version('tangleway')}\n"
 
 
-def test_version_is_found_under_the_earlier_distribution_name(
-    capsys, monkeypatch, tmp_path
-) -> None:
-    """`pip install ./light` leaves no distribution with the name `tangleway`."""
-    (info := tmp_path / "tangleway_light-7.0.dist-info").mkdir()
-    (info / "METADATA").write_text("Name: tangleway-light\nVersion: 7.0\n")
-    assert run_command(["--version"]) == 0  # loads its modules
-    monkeypatch.setattr("sys.path", [str(tmp_path)])
-    assert run_command(["--version"]) == 0
-    assert capsys.readouterr().out.endswith("tangleway 7.0\n")
-
-
 def test_top_level_help_imports_no_heavy_modules() -> None:
     """That keeps it fast."""
     code = (

@@ -8,7 +8,7 @@ import pytest
 
 from charger_agent import OutletSettings
 from charger_agent.sale.charging_seller import ChargingSeller
-from tangleway.negotiation import Instant, SellerDialogue, State
+from tangleway.negotiation import Instant, Refusal, SellerDialogue, State
 from tangleway.runtime import BuyerSession, PlaceState
 from tangleway.wallet import decode_address
 from tests.support.town.cars import FAR, MILL, car
@@ -188,7 +188,9 @@ async def test_car_that_bought_nothing_ends_with_an_error_that_gives_the_reason(
 ) -> None:
     """The error advises a higher budget only if the budget was too low."""
     if "taken" in said:
-        monkeypatch.setattr(ChargingSeller, "quote", lambda *_: "all outlets are taken")
+        monkeypatch.setattr(
+            ChargingSeller, "offer_or_refuse", lambda *_: Refusal("all outlets are taken")
+        )
     outcomes = []
     running = VehicleAgent.run
 

@@ -12,7 +12,6 @@ from vehicle_agent import (
     Itinerary,
     Park,
     SpendingLimits,
-    destination_after,
 )
 from vehicle_agent.battery import Battery
 from vehicle_agent.simulated.needs import Pass
@@ -53,13 +52,6 @@ def test_invalid_itinerary_step_is_refused_with_the_reason(
 ) -> None:
     with pytest.raises(msgspec.ValidationError, match=sentence):
         msgspec.convert([step], Itinerary)
-
-
-def test_next_destination_is_the_next_drives_target_or_the_current_place() -> None:
-    """Detours are measured against it."""
-    itinerary = msgspec.convert(STEPS, Itinerary)
-    found = [destination_after(itinerary, index, here="lot") for index in range(4)]
-    assert found == ["home", "home", "home", "lot"]
 
 
 @pytest.mark.parametrize(

@@ -54,4 +54,6 @@ async def test_queue_of_a_busy_topic_drops_its_oldest_messages() -> None:
         for number in range(2 * WAITING_MAX):
             link.publish("home/air", b"%d" % number)
         left = [await first, *[await anext(messages) for _ in range(WAITING_MAX - 1)]]
-    assert left == [b"%d" % number for number in range(WAITING_MAX, 2 * WAITING_MAX)]
+    assert [each.content for each in left] == [
+        b"%d" % number for number in range(WAITING_MAX, 2 * WAITING_MAX)
+    ]

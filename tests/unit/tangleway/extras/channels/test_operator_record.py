@@ -56,9 +56,9 @@ def recording(
     log = structlog.get_logger()
     values = {"clock": clock, "settings": settings, "key_pair": PAIR, "boot": 1, "log": log}
     runtime = SimpleNamespace(**(values | {"ledger": None} | ports))
-    assert seller.operator is not None
-    record = OperatorRecord(seller, seller.operator, runtime, path=path)  # type: ignore[arg-type]
-    return seller.operator, record
+    assert seller.power.operator is not None
+    record = OperatorRecord(seller, seller.power.operator, runtime, path=path)  # type: ignore[arg-type]
+    return seller.power.operator, record
 
 
 async def test_curtailment_and_drawn_power_are_recorded_as_tamper_evident_proof(

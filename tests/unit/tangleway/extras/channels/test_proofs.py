@@ -19,7 +19,6 @@ from tangleway.extras.channels.annex import Annex
 from tangleway.extras.channels.evidence import SliceEvidence, decode_line
 from tangleway.extras.channels.frames import SignedSlice, seal_message
 from tangleway.extras.channels.history_pages import HistoryPage, HistoryRequest
-from tangleway.extras.channels.sources import TopicMessage
 from tangleway.extras.channels.verification import verify_evidence
 from tangleway.runtime import MemoryLink
 from tests.support.processes.running_command import run_here
@@ -39,8 +38,9 @@ def good(tmp_path_factory):
         air = Air(tmp_path_factory.mktemp("air"))
         async with air.publisher() as channel:
             await air.say(1, 2, 3)
-            for content in (b"4", TopicMessage(b"5", "tele/hall"), b"6"):
-                channel.publish(content)
+            channel.publish(b"4")
+            channel.publish(b"5", "tele/hall")
+            channel.publish(b"6")
         return (air.folder / "air.jsonl").read_bytes()
 
     return asyncio.run(record())

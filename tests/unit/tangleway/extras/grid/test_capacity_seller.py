@@ -28,11 +28,11 @@ def test_site_that_assumes_more_guaranteed_power_than_the_feeder_reserves_gets_n
     call = msgspec.structs.replace(
         memory.call, needs=msgspec.structs.replace(needs, capacity=wanted)
     )
-    answer = seller.quote(memory, call, None)
+    answer = seller.offer_or_refuse(memory, call, None)
     if is_sold:
         assert isinstance(answer, Terms)
     else:
-        assert answer == (
+        assert answer.reason == (
             "you expect 20000 W without a booking, but only 10000 W are reserved for you: set"
             " the same minimum_w in both settings files"
         )

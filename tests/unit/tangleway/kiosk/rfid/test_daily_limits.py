@@ -8,7 +8,6 @@ import pytest
 
 from ledger_core import RefusedError
 from ledger_core.units import US_PER_DAY, US_PER_S
-from tangleway.kiosk.rfid.linked_ids import LinkedId, LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales.ended import REFUSED_KEPT_US
 from tangleway.runtime.places.access import PlaceAccess
@@ -107,17 +106,6 @@ async def test_a_restart_before_the_first_energy_uses_up_no_daily_limit(
             async with aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers:
                 await readers.present(TAP)
                 assert at.kiosk.sale_at("mill", "left").quote.at_most == 2_000
-
-
-async def test_a_charge_counts_for_the_day_on_which_it_began(town: Town) -> None:
-    """It ends after midnight, and leaves the whole limit for the next night."""
-    async with town.playing(200_000, step_s=600), town.runtime(charger(), "charger") as runtime:
-        ids = LinkedIds(runtime.journal, clock=town.clock, secret=b"s" * 32)
-        await ids._notes.set(ids.hash_of("id"), LinkedId(payers=("card",), daily_limit=1_000))
-        assert await ids.reserve("id", "night", 5_000) == 1_000
-        await town.clock.sleep(86_400)
-        await ids.count(ids.hash_of("id"), "night", 800)
-        assert await ids.payer_of("id") == ("card", 1_000)
 
 
 @pytest.mark.heavy

@@ -1,15 +1,13 @@
 """RFID cards and cars that pay from prepaid cards, each link with a limit for each day."""
 
-import asyncio
-
 import msgspec
 import pytest
 
 from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.kiosk.rfid.link_requests import LINK_S
-from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US, LinkedIds
+from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US, LinkedIds, Spending
 from tangleway.runtime.clock import ManualClock
-from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm
+from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm, read_id
 
 
 @pytest.fixture
@@ -24,17 +22,17 @@ def ids(journal, clock):
 
 async def linked(ids, payer, *, limit=300, is_car=False):
     """Link an id as its owner does, and return whether that was possible."""
-    ids.expect(payer, **OUTLET, daily_limit=limit)
-    assert ids.note_read(TAG, **AT, is_car=is_car)
+    ids.request_link(payer, **OUTLET, daily_limit=limit)
+    assert read_id(ids, TAG, **AT, is_car=is_car)
     return await confirm(ids, payer)
 
 
 async def test_id_is_linked_only_on_request_and_is_not_stored_in_plain_text(ids, journal):
-    assert not ids.note_read(TAG, **AT)
+    assert not read_id(ids, TAG, **AT)
     assert await ids.payer_of(TAG) == ("", 0)
     assert await linked(ids, "anna")
     assert await ids.payer_of(TAG.lower()) == ("anna", 300)
-    assert not ids.note_read("another", **AT)
+    assert not read_id(ids, "another", **AT)
     assert TAG not in str(await journal.notes(""))
 
 
@@ -42,16 +40,16 @@ async def test_tag_is_not_linked_if_a_stranger_confirms_two_tags_are_read_or_the
     ids,
 ):
     """Another person's card is read before the visitor's own, after it, or instead of it."""
-    ids.expect("anna", **OUTLET, daily_limit=300)
-    assert ids.note_read(TAG, **AT)
-    assert ids.note_read(TAG, **AT)
+    ids.request_link("anna", **OUTLET, daily_limit=300)
+    assert read_id(ids, TAG, **AT)
+    assert read_id(ids, TAG, **AT)
     assert await ids.payer_of(TAG) == ("", 0)
     read_us = ids.request_of("anna", **OUTLET).read_us
     assert not await ids.link("thief", **OUTLET, read_us=read_us)
-    assert ids.note_read("another", **AT)
+    assert read_id(ids, "another", **AT)
     assert not await ids.link("anna", **OUTLET, read_us=read_us)
-    ids.expect("anna", **OUTLET, daily_limit=300)
-    assert ids.note_read(TAG, **AT)
+    ids.request_link("anna", **OUTLET, daily_limit=300)
+    assert read_id(ids, TAG, **AT)
     ids.cancel("thief", **OUTLET)
     ids.cancel("anna", **OUTLET)
     assert not await confirm(ids, "anna")
@@ -60,14 +58,14 @@ async def test_tag_is_not_linked_if_a_stranger_confirms_two_tags_are_read_or_the
 
 async def test_confirming_an_outdated_page_does_not_link_a_tag_that_was_read_later(ids, clock):
     """The page with the question shows another card, which was read before."""
-    ids.expect("anna", **OUTLET, daily_limit=300)
-    ids.note_read("another", **AT)
+    ids.request_link("anna", **OUTLET, daily_limit=300)
+    read_id(ids, "another", **AT)
     read_us = ids.request_of("anna", **OUTLET).read_us
     ids.cancel("anna", **OUTLET)
     await clock.advance(1)
-    ids.expect("anna", **OUTLET, daily_limit=300)
+    ids.request_link("anna", **OUTLET, daily_limit=300)
     assert not await ids.link("anna", **OUTLET, read_us=0)
-    ids.note_read(TAG, **AT)
+    read_id(ids, TAG, **AT)
     assert not await ids.link("anna", **OUTLET, read_us=read_us)
     assert await confirm(ids, "anna")
 
@@ -80,26 +78,13 @@ async def test_linking_a_tag_to_a_second_prepaid_card_keeps_the_first_card_as_pa
     assert await linked(ids, "anna", limit=400, is_car=is_car)
     assert await ids.payer_of(TAG) == ("anna", 400)
     assert list((await ids.allowances(ids.hash_of(TAG))).items()) == [("anna", 400), ("ben", 1)]
-    assert await ids.is_contested("anna")
+    assert len((await ids.links_of("anna"))[ids.hash_of(TAG)].payers) == 2
 
     await ids.unlink("anna")
     assert await ids.payer_of(TAG) == ("ben", 1)
     assert await ids.free(ids.hash_of(TAG))
     assert not await ids.free(ids.hash_of(TAG))
     assert await ids.payer_of(TAG) == ("", 0)
-
-
-async def test_tag_tapped_to_pay_cannot_be_linked_to_a_strangers_prepaid_card(ids):
-    """Only its owner can link it again, for another limit."""
-    await linked(ids, "anna")
-    ids.expect("stranger", **OUTLET, daily_limit=300)
-    assert not ids.note_read(TAG, **AT, payer="anna")
-    assert not await confirm(ids, "stranger")
-    ids.cancel("stranger", **OUTLET)
-    ids.expect("anna", **OUTLET, daily_limit=500)
-    assert ids.note_read(TAG, **AT, payer="anna")
-    assert await confirm(ids, "anna")
-    assert await ids.payer_of(TAG) == ("anna", 500)
 
 
 async def test_tag_that_an_old_release_linked_to_two_cards_pays_again_once_one_is_unlinked(
@@ -111,7 +96,7 @@ async def test_tag_that_an_old_release_linked_to_two_cards_pays_again_once_one_i
     for facts in (both, both | {"is_shared": True}):
         await journal.note(f"kiosk id/{name}", msgspec.json.encode(facts))
         assert await ids.payer_of(TAG) == ("", 0)
-        assert await ids.is_contested("anna")
+        assert len((await ids.links_of("anna"))[ids.hash_of(TAG)].payers) == 2
         await ids.unlink("ben")
         is_shared = "is_shared" in facts
         assert await ids.payer_of(TAG) == (("", 0) if is_shared else ("anna", 300))
@@ -122,8 +107,8 @@ async def test_tag_that_an_old_release_linked_to_two_cards_pays_again_once_one_i
 async def test_owner_can_link_a_tag_although_a_stranger_also_asks_and_confirms_first(ids):
     """The attacker asks before and after the visitor, and confirms first."""
     for payer in ("stranger", "anna", "his other card"):
-        ids.expect(payer, **OUTLET, daily_limit=300)
-    ids.note_read(TAG, **AT)
+        ids.request_link(payer, **OUTLET, daily_limit=300)
+    read_id(ids, TAG, **AT)
     assert await confirm(ids, "stranger")
     assert await confirm(ids, "anna")
     assert (await ids.allowances(ids.hash_of(TAG)))["anna"] == 300
@@ -131,48 +116,36 @@ async def test_owner_can_link_a_tag_although_a_stranger_also_asks_and_confirms_f
 
 async def test_new_link_request_replaces_the_visitors_request_at_another_outlet(ids):
     """Otherwise somebody could keep all cards from paying, at every outlet of a site."""
-    ids.expect("thief", seller="mill", place="1", daily_limit=300)
-    ids.expect("thief", **OUTLET, daily_limit=300)
-    assert not ids.note_read(TAG, seller="mill", places=("1",))
-    assert ids.note_read(TAG, **AT)
+    ids.request_link("thief", seller="mill", place="1", daily_limit=300)
+    ids.request_link("thief", **OUTLET, daily_limit=300)
+    assert not read_id(ids, TAG, seller="mill", places=("1",))
+    assert read_id(ids, TAG, **AT)
 
 
 async def test_id_is_not_linked_if_it_may_come_from_another_outlet(ids):
-    ids.expect("anna", **OUTLET, daily_limit=300)
-    assert ids.note_read(TAG, seller="mill", places=("1", "2"))
+    ids.request_link("anna", **OUTLET, daily_limit=300)
+    assert read_id(ids, TAG, seller="mill", places=("1", "2"))
     assert not await confirm(ids, "anna")
 
 
 async def test_id_read_after_the_link_request_expired_is_not_linked(ids, clock):
-    ids.expect("anna", **OUTLET, daily_limit=300)
+    ids.request_link("anna", **OUTLET, daily_limit=300)
     await clock.advance(LINK_S + 1)
-    assert not ids.note_read(TAG, **AT)
+    assert not read_id(ids, TAG, **AT)
 
 
 async def test_daily_limit_falls_with_spending_and_resets_the_next_day(ids, clock):
     await linked(ids, "anna")
-    name = ids.hash_of(TAG)
-    await ids.count(name, "a", 200)
+    today = clock.now_us() // US_PER_DAY
+    sales = [Spending(number="a", day=today, amount=200)]
+    ids.count_sales(lambda _id, _payer: sales)
     assert await ids.payer_of(TAG) == ("anna", 100)
-    await ids.count(name, "a", 50)
-    await ids.count(name, "b", 250)
+    sales.append(Spending(number="b", day=today, amount=250))
     assert await ids.payer_of(TAG) == ("anna", 0)
-    await clock.advance(US_PER_DAY / 1_000_000)
+    await clock.advance(US_PER_DAY / US_PER_S)
     assert await ids.payer_of(TAG) == ("anna", 300)
-
-
-async def test_clock_jump_and_its_correction_do_not_reset_todays_limit(ids, clock):
-    """The clock shows tomorrow, and is then corrected."""
-    await linked(ids, "anna")
-    name = ids.hash_of(TAG)
-    await ids.count(name, "a", 300)
-    clock._now_us += US_PER_DAY
-    await ids.count(name, "b", 10)
-    assert await ids.payer_of(TAG) == ("anna", 290)
-    clock._now_us -= US_PER_DAY
+    clock._now_us -= US_PER_DAY  # The clock was wrong, and is corrected.
     assert await ids.payer_of(TAG) == ("anna", 0)
-    await ids.count(name, "a", 100)
-    assert await ids.payer_of(TAG) == ("anna", 200)
 
 
 async def test_links_that_an_earlier_version_has_saved_are_read(ids, journal, clock):
@@ -180,20 +153,6 @@ async def test_links_that_an_earlier_version_has_saved_are_read(ids, journal, cl
     text = f'{{"payers":["anna"],"daily_limit":300,"day":{day},"spent":{{"a":100}}}}'
     await journal.note(f"kiosk id/{ids.hash_of(TAG)}", text.encode())
     assert await ids.payer_of(TAG) == ("anna", 200)
-
-
-async def test_concurrent_uses_of_an_id_share_its_daily_limit(ids, journal, monkeypatch):
-    await linked(ids, "anna")
-    notes = journal.notes
-
-    async def slowly(*names):
-        await asyncio.sleep(0)
-        return await notes(*names)
-
-    monkeypatch.setattr(journal, "notes", slowly)
-    taken = await asyncio.gather(*(ids.reserve(TAG, str(sale), 200) for sale in range(3)))
-    assert taken == [200, 100, 0]
-    assert await ids.payer_of(TAG) == ("anna", 0)
 
 
 async def test_each_link_to_an_id_has_its_own_expiry(ids, clock):

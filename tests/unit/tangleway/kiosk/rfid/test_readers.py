@@ -63,7 +63,7 @@ async def test_linked_id_starts_a_charge_despite_another_visitors_link_request(
         ids = linked_ids(at)
         async with aclosing(CardReaders(at.kiosk, ids)) as readers:
             await link(ids, readers, owner := await at.card(), tap)
-            ids.expect(await at.card(), **at_left, daily_limit=1)
+            ids.request_link(await at.card(), **at_left, daily_limit=1)
             await readers.present(tap)
             sale = at.kiosk.sale_at("mill", "left")
             assert sale is not None

@@ -14,6 +14,7 @@ from tangleway.kiosk import KioskSettings
 from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US, LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.runtime.places.access import PlaceAccess
+from tests.support.kiosk.link_requests import read_id
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import Phone, phone_of
@@ -86,8 +87,8 @@ async def test_visitor_can_link_an_id_while_another_link_request_is_pending(
 async def test_page_warns_if_the_id_is_also_linked_to_another_card(street: Street) -> None:
     async with phone_of(street.settings) as anna:
         await link(street.ids, street.readers, await street.hold(anna))
-        street.ids.expect("ben", seller="mill", place="left", daily_limit=1)
-        street.ids.note_read(TAP.token, seller="mill", places=("left",))
+        street.ids.request_link("ben", seller="mill", place="left", daily_limit=1)
+        read_id(street.ids, TAP.token, seller="mill", places=("left",))
         read_us = street.ids.request_of("ben", seller="mill", place="left").read_us
         assert await street.ids.link("ben", seller="mill", place="left", read_us=read_us)
         assert "linked to another prepaid card, too" in await anna.load("/at/mill/left")
@@ -100,7 +101,7 @@ async def test_nothing_is_linked_if_two_ids_are_read(street: Street) -> None:
         await street.readers.present(replace(TAP, token="a neighbour's"))
         await street.readers.present(TAP)
         assert "Nothing was linked" in await anna.load()
-        assert not await street.ids.linked_to(card)
+        assert not await street.ids.links_of(card)
 
 
 async def test_id_link_shows_its_spending_expires_and_can_be_renewed_or_removed(
@@ -135,4 +136,4 @@ async def test_id_link_shows_its_spending_expires_and_can_be_renewed_or_removed(
         assert (await ids.payer_of(TAP.token))[0] == card
 
         assert "only your phone pays now" in await anna.tap(to="/links", remove=button)
-        assert not await ids.linked_to(card)
+        assert not await ids.links_of(card)
