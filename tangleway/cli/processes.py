@@ -111,7 +111,7 @@ def validator(
         from tangleway.operations.networks.accepting import accept_validator_copy
 
         accept_validator_copy(file)
-    code: int = import_module("tangleway.node.validator").main(["--config", str(file)])
+    code: int = import_module("tangleway.node.validator.__main__").main(["--config", str(file)])
     return code
 
 
