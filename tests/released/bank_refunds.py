@@ -1,17 +1,19 @@
 """Records a site whose bank payments have booked and unbooked refunds and disputes.
 
-Copy this file and `tests/support/kiosk/bank_card_site.py` into a release's source, and run
-`python -m tests.released.bank_refunds FILE` there. The folder's keys are only for tests, and
-protect nothing. Each of the six payments is a toll of 2.50 €:
+Run `python -m tests.released.bank_refunds FILE` in a release's source. The folder's keys are only
+for tests, and protect nothing. Each of the seven payments is a toll of 2.50 €:
 
-| payment | at Stripe | booked with `site refund` |
+| payment | at Stripe | booked |
 |--:|---|---|
 | 1 | 1.00 € refunded in the dashboard | yes |
 | 2 | 0.70 € refunded in the dashboard | no |
 | 3 | 0.50 € refunded by the kiosk, and then 1.20 € in the dashboard | only the 0.50 € |
 | 4 | a lost dispute | yes |
 | 5 | a lost dispute | no |
-| 6 | an open dispute | yes |
+| 6 | an open dispute | no |
+| 7 | a dispute that was lost, and then won | yes, and corrected |
+
+The recording of 0.11.0 lacks payment 7, and its staff have booked the open dispute.
 """
 
 import json
@@ -28,26 +30,36 @@ from tests.support.processes.forked_process import template
 
 
 def trade(owner):
-    """Sell and refund, and return the address of each sale."""
+    """Sell, refund and stop the site; return the address of each sale."""
     stripe = owner.stripe
     sales = []
-    for _ in range(6):
+    for _ in range(7):
         owner.do("site drive gate")
         sales.append(pay(owner, "mill-toll"))
         document(owner, f"{sales[-1]}/receipt")
 
-    booked, unbooked, twice, lost, lost_unbooked, still_open = stripe.payments.values()
+    booked, unbooked, twice, lost, lost_unbooked, still_open, won_late = stripe.payments.values()
+    owner.do("site refund 3 0.50 --reason test")
     stripe.refund(booked, 100)
-    stripe.refund(unbooked, 70)
     stripe.dispute(lost, status="lost")
-    stripe.dispute(lost_unbooked, status="lost")
     stripe.dispute(still_open)
-    for number, amount in (1, "1.00"), (3, "0.50"), (4, "2.50"), (6, "2.50"):
-        owner.do(f"site refund {number} {amount} --reason test")
-    wait_for(lambda: owner.sales()[-1]["number"] and len(owner.sales()) == 10, "the credit notes")
-    wait_for(lambda: all(each["number"] for each in owner.sales()), "their numbers")
+    stripe.dispute(won_late, status="lost")
+    restart_and_book(owner, documents=11)
+    stripe.close_dispute(won_late, "won")
+    restart_and_book(owner, documents=12)
+
+    owner.stop()
+    stripe.refund(unbooked, 70)
     stripe.refund(twice, 120)
+    stripe.dispute(lost_unbooked, status="lost")
     return sales
+
+
+def restart_and_book(owner, *, documents):
+    """Restart the site, so that it reads Stripe's refunds and disputes at once."""
+    owner.restart()
+    owner.until_sales(documents)
+    wait_for(lambda: all(each["number"] for each in owner.sales()), "the documents' numbers")
 
 
 def at_stripe(payment):
@@ -68,7 +80,6 @@ def recorded_site(folder):
         create(owner, "--emulated", "--time-zone", "UTC", *TOLL)
         owner.start()
         facts = {"pages": trade(owner)}
-        owner.stop()
         facts |= {"sales": owner.sales(), "stripe_port": stripe.address.rpartition(":")[2]}
         facts["payments"] = [at_stripe(each) for each in stripe.payments.values()]
 

@@ -20,10 +20,14 @@ FUSE_A = 25
 VOLTAGE_V = 230
 STEP_S = 5
 
+TEST_A = [0, 0, 6, 6, 6, 6, 6, 6]
+"""A car that starts to charge, which tests the meter's direction once."""
+
 CASES = {
     "untested": {"building_a": -22, "wants_a": [0] * 6},
-    "one test": {"building_a": -22, "wants_a": [0, 0, 6, 6, 6, 6, 6, 6]},
-    "large roof": {"building_a": -40, "wants_a": [0, 0, 6, 6, 6, 6, 6, 6]},
+    "one test": {"building_a": -22, "wants_a": TEST_A},
+    "two tests": {"building_a": -22, "wants_a": TEST_A * 2},
+    "large roof": {"building_a": -40, "wants_a": TEST_A * 2},
 }
 
 

@@ -21,8 +21,12 @@ RELEASES = {
     "24a4a97c": "0.9.0",
     "a54fc366": "0.10.0",
     "00e2073c": "0.11.0",
+    "ed52550f": "0.12.0",
 }
 """The version of each released commit, oldest first. The first four all call themselves 0.1.0."""
+
+LAST_RELEASE = list(RELEASES)[-1]
+"""The only release whose programs may run beside today's."""
 
 FOLDERS = RELEASES | {"816b0e4a": "0.1.0+816b0e4a"}
 """The folder in `DATA` of each recorded commit. One of them lies between two releases."""
@@ -37,6 +41,11 @@ def record_files(kind):
     """Return all files with one kind of data, by commit."""
     files = {commit: record_file(kind, commit) for commit in sorted(FOLDERS)}
     return {commit: file for commit, file in files.items() if file.exists()}
+
+
+def newest_first(kind):
+    """Return the releases that have one kind of data."""
+    return [commit for commit in reversed(RELEASES) if record_file(kind, commit).exists()]
 
 
 def recorded(kind: str) -> dict[str, Any]:

@@ -1,16 +1,27 @@
-"""A site that 0.11.0 has left with booked and unbooked refunds upgrades to right totals."""
+"""A site that a release has left with booked and unbooked refunds upgrades to right totals."""
 
-import os
 from decimal import Decimal
 
 import pytest
 
-from tests.integration.support.whole_site import owner_in, released_sources, wait_for
-from tests.released.releases import record_file
+from tests.integration.support.whole_site import owner_in, wait_for
+from tests.released.releases import newest_first, record_file
 from tests.released.sites import put_folders_back
 from tests.support.kiosk.bank_card_site import alerts, document, kept_in_books, pay, table
 from tests.support.kiosk.stripe_account import Session
 from tests.support.kiosk.stripe_checkout import checkout_in_thread
+from tests.support.shares import slow_after
+
+RECORDED = {"00e2073c": (Decimal("8.50"), 14), "ed52550f": (Decimal("13.50"), 15)}
+"""The money in a recording's books, and its documents once everything is booked."""
+
+UNBOOKED = Decimal("4.40")
+"""The two refunds and the lost dispute that each recording lacks."""
+
+
+def recorded_columns(sales, recorded):
+    """Return the first rows of an export, without the columns that were added since."""
+    return [{key: new[key] for key in old} for new, old in zip(sales, recorded, strict=False)]
 
 
 def repeat_payment(stripe, left):
@@ -21,16 +32,21 @@ def repeat_payment(stripe, left):
     for each in left["refunds"]:
         stripe.refund(payment, each["amount"], reason=each["reason"], metadata=each["metadata"])
     for each in left["disputes"]:
-        stripe.dispute(payment, each["amount"], each["status"])
+        stripe.dispute(payment, each["amount"])
+        stripe.close_dispute(payment, each["status"])
+    for key in ("refunds", "disputes"):  # The books know them by their ids.
+        for new, old in zip(getattr(payment, key), left[key], strict=True):
+            stripe._order[old["id"]] = stripe._order.pop(new["id"])
+            new["id"] = old["id"]
 
 
 @pytest.fixture
-def owner(tmp_path, monkeypatch):
+def owner(release, tmp_path, monkeypatch):
     """Return the owner of the site that `bank_refunds.py` has recorded."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     with checkout_in_thread() as stripe, owner_in(tmp_path) as owner:
         owner.stripe = stripe
-        record = record_file("bank_refunds", "00e2073c")
+        record = record_file("bank_refunds", release)
         owner.facts = put_folders_back(record, owner.folder, home=tmp_path)
         owner.edit(r"^stripe_address = .*", f'stripe_address = "{stripe.address}"')
         for each in owner.facts["payments"]:
@@ -40,36 +56,33 @@ def owner(tmp_path, monkeypatch):
 
 
 @pytest.mark.timeout(300)
-def test_only_what_0_11_0_has_not_booked_is_booked_and_a_rollback_keeps_the_numbers(
-    owner, tmp_path
-):
+@pytest.mark.parametrize("release", slow_after(2, newest_first("bank_refunds")))
+def test_only_what_a_release_has_not_booked_is_booked_and_the_numbers_continue(owner, release):
     stripe, before = owner.stripe, owner.facts["sales"]
-    _, unbooked, twice, _, lost, still_open = stripe.payments.values()
-    assert (owner.sales(), kept_in_books(owner)) == (before, Decimal("8.50"))
+    _, unbooked, twice, _, lost, still_open, *_ = stripe.payments.values()
+    kept, documents = RECORDED[release]
+    assert (recorded_columns(owner.sales(), before), kept_in_books(owner)) == (before, kept)
     owner.start()
-    wait_for(lambda: kept_in_books(owner) == Decimal("4.10"), "the missing credit notes")
+    wait_for(lambda: kept_in_books(owner) == kept - UNBOOKED, "the missing credit notes")
     wait_for(lambda: alerts(owner) == ["bank-dispute-open"], "the alert about the dispute")
-    assert owner.sales()[: len(before)] == before
+    assert recorded_columns(owner.sales(), before) == before
     rows = [it for it in table(owner, "kiosk export") if it["refund id"]]
-    assert {it["refund id"]: it["refunded"] for it in rows} == {
+    assert {it["refund id"]: it["refunded"] for it in rows[-3:]} == {
         unbooked.refunds[0]["id"]: "0.70",
         twice.refunds[1]["id"]: "1.20",
         lost.disputes[0]["id"]: "2.50",
     }
 
     stripe.close_dispute(still_open, "won")
+    at_stripe = Decimal(sum(each.kept for each in stripe.payments.values())) / 100
+    assert at_stripe == Decimal("2.50") * len(stripe.payments) - Decimal("8.40")
     owner.restart()
-    wait_for(lambda: kept_in_books(owner) == Decimal("6.60"), "the correction")
-    assert sum(each.kept for each in stripe.payments.values()) == 660
+    wait_for(lambda: (kept_in_books(owner), alerts(owner)) == (at_stripe, []), "the won dispute")
     exported = table(owner, "kiosk export")
-    assert sum(Decimal(it["paid"]) - Decimal(it["refunded"]) for it in exported) == Decimal("6.60")
-    assert (alerts(owner), "POST refunds" in stripe.requests) == ([], False)
+    assert sum(Decimal(it["paid"]) - Decimal(it["refunded"]) for it in exported) == at_stripe
+    assert "POST refunds" not in stripe.requests
 
-    owner.stop()
-    released = released_sources("00e2073cf", tmp_path / "sources")
-    owner.start(env=os.environ | {"PYTHONPATH": str(released)})
     owner.do("site drive gate")
-    assert "Number 15 " in document(owner, f"{pay(owner, 'mill-toll')}/receipt")
-    owner.restart()
-    assert [each["number"] for each in owner.sales()] == [str(each) for each in range(1, 16)]
-    assert kept_in_books(owner) == Decimal("9.10")
+    assert f"Number {documents + 1} " in document(owner, f"{pay(owner, 'mill-toll')}/receipt")
+    assert [int(each["number"]) for each in owner.sales()] == list(range(1, documents + 2))
+    assert kept_in_books(owner) == at_stripe + Decimal("2.50")

@@ -31,6 +31,7 @@ LISTED_BY_RELEASE = {
         "24a4a97c",
         "a54fc366",
         "00e2073c",
+        "ed52550f",
     )
 }
 """These releases have themselves saved an entry for staff."""

@@ -11,7 +11,7 @@ from tests.integration.support.town_machines import Machines
 from tests.integration.support.town_owners import owners_in
 from tests.integration.support.whole_site import wait_for
 from tests.released.machines import put_machines_back, start_town
-from tests.released.releases import record_file
+from tests.released.releases import newest_first, record_file
 from tests.support.processes.running_command import run_here
 from tests.support.shares import slow_after
 
@@ -25,10 +25,7 @@ def show_logs(home):
         print(log, *log.read_text().splitlines()[-12:], sep="\n")  # noqa: T201 (shown if it fails)
 
 
-@pytest.mark.parametrize(
-    "release",
-    slow_after(1, ["00e2073c", "a54fc366", "24a4a97c", "53238072", "105a37eb", "db993cd4"]),
-)
+@pytest.mark.parametrize("release", slow_after(1, newest_first("machines")))
 def test_three_machine_cluster_keeps_balances_and_sells_again_after_an_upgrade(
     release, server_program, monkeypatch
 ):

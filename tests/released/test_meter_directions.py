@@ -9,6 +9,9 @@ from tests.released.releases import recorded
 LEFT = recorded("meter_directions")
 """Recorded by `meter_directions.py` with each release."""
 
+UNTRUSTED = {name for name in LEFT if name.startswith("untested")} | {"one test at ed52550f"}
+"""One test was enough for 0.11.0."""
+
 
 async def journal_of(name):
     journal = MemoryJournal()
@@ -23,11 +26,11 @@ async def test_export_is_trusted_after_an_upgrade_only_if_the_old_release_truste
 
     steps = await play(journal, building_a=CASES[case]["building_a"], wants_a=[0] * 3)
 
-    assert steps == [(6 if case == "untested" else FUSE_A, "")] * 3
+    assert steps == [(6 if name in UNTRUSTED else FUSE_A, "")] * 3
     assert await journal.notes("") == await (await journal_of(name)).notes("")
 
 
-@pytest.mark.parametrize("name", [name for name in LEFT if not name.startswith("untested")])
+@pytest.mark.parametrize("name", sorted(LEFT.keys() - UNTRUSTED))
 async def test_meter_that_is_reversed_after_an_upgrade_is_reported_as_soon_as_before(name):
     steps = await play(await journal_of(name), building_a=5, wants_a=[0] * 40 + [20] * 120, sign=-1)
 

@@ -5,14 +5,14 @@ import pytest
 from tangleway.node.process import confirm_clock
 from tests.integration.support.town_owners import owners_in
 from tests.integration.support.whole_site import wait_for
-from tests.released.releases import record_file
+from tests.released.releases import newest_first, record_file
 from tests.released.separate_sellers import TOLL, shown
 from tests.released.sites import put_folders_back
 from tests.released.towns import JOIN
 from tests.support.shares import slow_after
 
 
-@pytest.mark.parametrize("release", slow_after(2, ["00e2073c", "24a4a97c", "a54fc366"]))
+@pytest.mark.parametrize("release", slow_after(1, newest_first("separate_sellers")))
 def test_parked_car_and_uncollected_toll_of_an_old_release_survive_an_upgrade(
     release, tmp_path, monkeypatch
 ):

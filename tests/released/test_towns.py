@@ -16,7 +16,7 @@ from tangleway.node.process import confirm_clock
 from tangleway.operations.sites.finding import find_site
 from tests.integration.support.town_owners import TownOwners
 from tests.integration.support.whole_site import Owner, wait_for
-from tests.released.releases import record_file
+from tests.released.releases import newest_first, record_file
 from tests.released.sites import put_folders_back
 from tests.released.towns import (
     JOIN,
@@ -45,27 +45,10 @@ def put_town_back(release, folder):
     return facts
 
 
-@pytest.mark.parametrize(
-    ("release", "gantries"),
-    slow_after(
-        1,
-        [
-            ("00e2073c", 1),
-            ("a54fc366", 1),
-            ("24a4a97c", 1),
-            ("53238072", 1),
-            ("7744058d", 0),
-            ("105a37eb", 1),
-            ("c509a979", 1),
-            ("38c4e5b8", 1),
-            ("db993cd4", 1),
-        ],
-    ),
-)
-def test_network_keeps_balances_and_sales_and_sells_again_after_an_upgrade(
-    town, tmp_path, release, gantries
-):
+@pytest.mark.parametrize("release", slow_after(1, newest_first("town")))
+def test_network_keeps_balances_and_sales_and_sells_again_after_an_upgrade(town, tmp_path, release):
     before = put_town_back(release, tmp_path)
+    gantries = len([*Path().glob("ring/toll.key")])  # The town of 0.3.0 has none.
     of_the_shop = {
         proof
         for own in Path("state").glob("*/sellers/*/receipts/*.json")

@@ -5,28 +5,14 @@ import pytest
 
 from ledger_core import parse_records
 from tangleway.runtime import MemoryJournal
-from tests.released.releases import record_file
+from tests.released.releases import record_file, record_files
 from tests.released.wishes import Night, charge_request
 from tests.support.town.home_car import HomeCar
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, Town
 
 
-@pytest.mark.parametrize(
-    "release",
-    [
-        "efeec6e3",
-        "7744058d",
-        "c509a979",
-        "38c4e5b8",
-        "db993cd4",
-        "105a37eb",
-        "53238072",
-        "24a4a97c",
-        "a54fc366",
-        "00e2073c",
-    ],
-)
+@pytest.mark.parametrize("release", record_files("wishes"))
 async def test_home_charge_continues_after_an_upgrade_and_keeps_its_spending_limit(
     release, monkeypatch
 ):
