@@ -13,7 +13,7 @@ from pathlib import Path
 from ledger_core import TOKEN
 from ledger_core.units import US_PER_S
 from tangleway.basics.workbooks import Cell, SalesTable
-from tangleway.kiosk import KioskSettings, stored_bank_payments
+from tangleway.kiosk import KioskSettings, stored_bank_payments, stored_unbooked_changes
 from tangleway.records import RECEIPT_NUMBER_DIGITS, RecordSettings
 from tangleway.runtime.accounts import ReceiptBook, SaleDocument
 from tangleway.settings import load
@@ -22,6 +22,9 @@ HEAD = (
     *("ended", "payment id", "receipt", "site", "place", "service", "currency"),
     *("paid", "refunded", "lost", "rounding", "ledger", "sessions", "test", "refund id"),
 )
+
+UNBOOKED = "beyond the receipt"
+"""The `refund id` of money that the provider has taken, but that no credit note can hold."""
 
 CENTS = Decimal("0.01")
 
@@ -36,6 +39,10 @@ def bank_payments_table(
     for each in ReceiptBook(Path(settings.data, "receipts")).with_bank_refunds():
         if each.provider_id:
             notes.setdefault(each.payment_id, []).append(each)
+    unbooked: dict[str, list[tuple[int, list[Decimal], str]]] = {}
+    for change in stored_unbooked_changes(Path(settings.data)):
+        row = change.at_us, _sums(refunded=change.amount), UNBOOKED
+        unbooked.setdefault(change.payment_ids, []).append(row)
 
     for payment in stored_bank_payments(Path(settings.data)):
         quote = payment.quote
@@ -46,6 +53,7 @@ def bank_payments_table(
 
         paid = _sums(paid=payment.taken, lost=lost, ledger=payment.cost)
         refunds = _refunds(payment.refunds, notes.get(payment.payment_ids, []))
+        refunds += unbooked.get(payment.payment_ids, [])
         for at_us, sums, refund_id in ((payment.closed_us, paid, ""), *refunds):
             test: Cell = sums[0] - sums[1] if payment.is_test else ""
             ended = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone(zone)

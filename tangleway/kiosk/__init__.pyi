@@ -1,6 +1,9 @@
 from .bank.records import (
     stored_bank_payments as stored_bank_payments,
 )
+from .bank.unbooked import (
+    stored_unbooked_changes as stored_unbooked_changes,
+)
 from .card_cover import (
     CardCover as CardCover,
 )

@@ -90,10 +90,28 @@ DISPUTE_OPEN = AlertKind(
     sales=Sales.GO_ON,
     cause="a visitor's bank disputes {amount} of the payment {payment}",
     remedy="answer or accept the dispute in Stripe's dashboard, before its deadline",
-    meaning="Without an answer, you lose the sum and a fee. Do not refund it: a lost dispute is"
-    " booked by itself. The alert ends within an hour of your answer.",
-    steps="Answer or accept the dispute in Stripe's dashboard. Your evidence is the receipt, which"
+    meaning="In a dispute, the bank has taken the sum, and Stripe a fee; a lost one is booked by"
+    " itself. In an inquiry, the bank has taken nothing yet. The alert ends within an hour of your"
+    " answer.",
+    steps="End an inquiry about a small sum with `tangleway site refund RECEIPT`, which avoids the"
+    " fee. Do not refund a dispute: answer or accept it in Stripe's dashboard. An answer can cost a"
+    " second fee, so accept a small one. Your evidence is the receipt, which"
     " `tangleway kiosk export` names beside the payment's id.",
+)
+INQUIRY_OPEN = DISPUTE_OPEN.worded(
+    "a visitor's bank has an inquiry about {amount} of the payment {payment}",
+    "refund its whole receipt to avoid a dispute and its fee, or answer in Stripe's dashboard",
+)
+
+TAKEN_UNBOOKED = AlertKind(
+    code="bank-sum-unbooked",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="Stripe has taken {amount} more than the receipt of the payment {payment}",
+    remedy="see why in its dashboard, and have your accountant book this sum",
+    meaning="A bank has disputed several payments in one, or a payment that was refunded. Credit"
+    " notes cannot exceed their receipt, so your revenue and VAT still include this sum."
+    " `kiosk export` has a row for it. The alert ends when the money is back, or after a week.",
 )
 
 DISPUTES_UNREAD = AlertKind(

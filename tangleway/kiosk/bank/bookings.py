@@ -6,7 +6,7 @@ is booked, so a repeated comparison, a crash or a restored backup books nothing 
 
 Some money that has gone back is *covered*, and needs no new credit note: the excess of a capture,
 and whatever releases up to 0.11.0 have booked without an id. It counts for the oldest refunds and
-disputes. A payment's documents never give back more than its receipt has taken.
+disputes. A payment's documents never give back more than its receipt has taken: see `unbooked`.
 """
 
 from collections import Counter
@@ -89,6 +89,14 @@ def missing_bookings(
         name, reason = returned[-1] if returned else (payment.payment_id, REFUND_FAILED)
         bookings.append(CreditBooking(-back, payment.payment_ids, name, reason))
     return bookings
+
+
+def unbooked_sum(payment: BankPayment, found: Repayments, documents: Sequence[SaleDocument]) -> int:
+    """Return what refunds and closed disputes have taken beyond a payment. [base units]"""
+    booked = Counter[str]()
+    for each in _with_id(payment, documents):
+        booked[each.provider_id] -= each.content.total
+    return max(0, sum(each.due for each in _items(found, booked)) - payment.excess - payment.taken)
 
 
 def _items(found: Repayments, booked: Counter[str]) -> list[_Item]:

@@ -14,10 +14,11 @@ from ledger_core import TanglewayError
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, US_PER_S
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds import bank as kinds
-from tangleway.kiosk.bank.bookings import booked_refunds, missing_bookings
+from tangleway.kiosk.bank.bookings import booked_refunds, missing_bookings, unbooked_sum
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.bank.provider import EXCESS, KeyMode, ListedDispute, Repayments
 from tangleway.kiosk.bank.records import BankPayment
+from tangleway.kiosk.bank.unbooked import UnbookedSums
 from tangleway.records.finished import moment
 from tangleway.runtime import Runtime
 from tangleway.runtime.accounts import ReceiptBook, SaleDocument
@@ -66,6 +67,7 @@ class BankBooks:
         self._book = book
         self._zone = zone
         self._on_booked = on_booked
+        self._unbooked = UnbookedSums(runtime)
         self._lock = asyncio.Lock()
         self._sales: dict[str, str] = {}
         """The number of the sale for each own payment that has had news, by the provider's id."""
@@ -79,11 +81,11 @@ class BankBooks:
 
     def alerts(self) -> Faults:
         """Return the disputes that need an answer, and what keeps the books from being right."""
-        alerts = Faults()
+        alerts = self._unbooked.alerts
         for each in self._unanswered():
             amount = self._runtime.currency.format_sum(each.amount)
-            problem = kinds.DISPUTE_OPEN(amount=amount, payment=each.payment_id)
-            alerts.add(f"dispute {each.payment_id}", problem)
+            kind = kinds.INQUIRY_OPEN if each.is_inquiry else kinds.DISPUTE_OPEN
+            alerts.add(f"dispute {each.payment_id}", kind(amount=amount, payment=each.payment_id))
         if not self._known.may_read_disputes:
             alerts.add("disputes", kinds.DISPUTES_UNREAD())
         if self._failure and self._clock.now_us() >= self._failure[0] + FAILING_ALERT_US:
@@ -186,13 +188,16 @@ class BankBooks:
         if not documents:
             return False
 
-        missing = partial(missing_bookings, payment, self._repayments_of(payment))
+        found = self._repayments_of(payment)
+        missing = partial(missing_bookings, payment, found)
         if missing(documents):
             at = moment(self._clock.now_us()).astimezone(self._zone)
             before = documents
             documents = await asyncio.to_thread(self._book.book, before[0].sale, missing, at=at)
             await self._report(payment, documents[len(before) :], before)
 
+        if not (found.has_unread_disputes or payment.has_test_money):
+            await self._unbooked.set(payment.payment_ids, unbooked_sum(payment, found, documents))
         refunds = booked_refunds(payment, documents)
         await self.payments.note_booked(payment.number, refunds)
         await self._on_booked(payment.number, sum(amount for _, amount in refunds))

@@ -160,9 +160,12 @@ class BankPayments:
                 if (more := min(amount, payment.taken) - payment.refunded) > 0:
                     self.repayments.add_test_refund(payment, more, name=f"test refund {amount}")
             else:
+                is_new = amount > payment.seller_refunded
                 with self.problems.backing_off(payment, "refund", min(amount, payment.taken)):
                     for part, total in self._refund_totals(payment, amount):
-                        await self.refunds.order(part, total)
+                        await self.refunds.order(part, total, is_new=is_new)
+                if is_new:
+                    await self.records.set(sale, replace(payment, seller_refunded=amount))
 
     async def is_refunded(self, sale: str, amount: int) -> bool:
         """See `ExternalRefundPayments`."""

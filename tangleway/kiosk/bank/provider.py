@@ -124,6 +124,8 @@ class ListedDispute(msgspec.Struct, frozen=True, kw_only=True):
     is_open: bool
     needs_answer: bool
     allows_refund: bool
+    is_inquiry: bool = False
+    """Whether the bank only asks about the payment, and has taken nothing yet."""
     created_us: int
     """By the provider's clock. [µs since the Unix epoch]"""
 

@@ -61,6 +61,8 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     """What the books show as given back since. The book of receipts is the original."""
     refunds: tuple[tuple[int, int], ...] = ()
     """The time and the sum of each part of `refunded`; negative if money has come back."""
+    seller_refunded: int = 0
+    """The total of the seller's refunds on the ledger that has been ordered at the provider."""
     dialogues: tuple[str, ...] = ()
     """The dialogues with the seller that the payment was for."""
 

@@ -137,15 +137,20 @@ class BankRefunds:
             self._orders = {it.payment_id: it for it in stored if it.payment_id in parts}
             self._parts = {name: parts[name] for name in self._orders}
 
-    async def order(self, part: BankPayment, total: int) -> None:
+    async def order(self, part: BankPayment, total: int, *, is_new: bool = False) -> None:
         """Order what the visitor lacks of a total, unless that much has been ordered before.
+
+        Args:
+            is_new: Whether staff have asked for it again, so that a failed order does not count.
 
         Raises:
             PaymentServiceUnavailableError: The order must be repeated.
         """
         async with self._lock(part.payment_id):
             before = self._orders.get(part.payment_id)
-            if before is None or before.total < total or self._is_unconfirmed(before):
+            if is_new and before and (before.total == total or before.status == OrderStatus.FAILED):
+                await self._place(part, total)
+            elif before is None or before.total < total or self._is_unconfirmed(before):
                 await self._place(part, max(total, before.total if before else 0))
 
     async def order_again(self, part: BankPayment, total: int) -> OrderStatus:

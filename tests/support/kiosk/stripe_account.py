@@ -181,7 +181,15 @@ class Account:
         if has_left == (len(moves) == 1):
             return
         assert len(moves) < 2, "a dispute has at most two balance transactions"
-        cents = -dispute["amount"] if has_left else dispute["amount"]
+        self._move_disputed(payment, -dispute["amount"] if has_left else dispute["amount"])
+
+    def win_partly(self, payment: Payment, cents: int) -> None:
+        """Return a part of the latest dispute, whose status stays `lost`."""
+        self._move_disputed(payment, cents)
+
+    def _move_disputed(self, payment: Payment, cents: int) -> None:
+        dispute, has_left = payment.disputes[-1], cents < 0
+        moves = dispute["balance_transactions"]
         category = "dispute" if has_left else "dispute_reversal"
         payment.balance.append((category, cents))
         amount, fee = round(cents * (self.exchange_rate or 1)), DISPUTE_FEE if has_left else 0
