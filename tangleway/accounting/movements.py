@@ -7,17 +7,22 @@ document, because the money leaves the provider's account, and not the ledger's.
 """
 
 import datetime as dt
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import cached_property
 from itertools import pairwise
+from pathlib import Path
 from typing import NamedTuple
 
+from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.accounting.sold_sessions import Days, SoldSessions, StoredSale
+from tangleway.basics.add_ons import load_add_on
 from tangleway.negotiation import SERVICES, Service
 from tangleway.records import TaxSettings
-from tangleway.records.listed_sales import CORRECTION
+from tangleway.records.listed_sales import CORRECTION, PaymentWay
 from tangleway.runtime.accounts import (
+    ON_ACCOUNT,
     BookedSale,
     PaidRefund,
     ReceiptBook,
@@ -58,6 +63,7 @@ class Movement(NamedTuple):
     """The kind of money that is neither a sale nor its refund, such as `DEBT`. It has no taxes."""
     bank_notes: tuple[SaleDocument, ...] = ()
     """All credit notes and corrections of its sale, of any day, if these follow a bank."""
+    payment: PaymentWay = PaymentWay.TOWN
 
     @property
     def kind(self) -> str:
@@ -111,7 +117,7 @@ class IssuedDocuments:
     def __init__(self, books: Sequence[ReceiptBook], days: Days) -> None:
         self._books = books
         self._periods = max((book.tax_periods() for book in books), key=len, default=())
-        self._found: dict[str, dict[tuple[int, int], SaleDocument]] = {}
+        self._found: dict[str, list[SaleDocument]] = {}
         for book in books:
             self._add(book.with_dates(days.times_us))
         self.sessions_of_days = list(self._found)
@@ -125,7 +131,7 @@ class IssuedDocuments:
         for book, sales in () if dialogue in self._found else self._sales:
             if dialogue in sales:
                 self._add(book.of_sale(sales[dialogue]))
-        return [each for _, each in sorted(self._found.get(dialogue, {}).items())]
+        return self._found.get(dialogue, [])
 
     def is_test(self, dialogue: str) -> bool:
         return any(each.is_test for each in self.of_session(dialogue))
@@ -140,7 +146,11 @@ class IssuedDocuments:
     def _add(self, documents: list[SaleDocument]) -> None:
         for document in documents:
             for session in document.sessions:
-                self._found.setdefault(session, {})[document.position, document.refunded] = document
+                if (known := self._found.get(session)) is None:
+                    self._found[session] = [document]
+                else:  # Two books may have the same document.
+                    by_place = {(it.position, it.refunded): it for it in (*known, document)}
+                    self._found[session] = [by_place[each] for each in sorted(by_place)]
 
 
 def movements_of(
@@ -149,6 +159,7 @@ def movements_of(
     has_folders: bool,
     has_names: bool = False,
     books: Sequence[ReceiptBook] = (),
+    kiosks: Callable[[], Sequence[Path]] = list,
 ) -> list[Movement]:
     """Return the sales and refunds of the exported days, oldest first.
 
@@ -156,19 +167,23 @@ def movements_of(
         has_folders: Whether to tell sellers apart by the folders of their journals.
         has_names: Whether to tell them apart by their names instead.
         books: Where the receipts of the sales may be.
+        kiosks: Finds the kiosks' journals, which know how a sale without a receipt was paid.
     """
     days = sessions.days
     issued = IssuedDocuments(books, sessions.days)
 
     def movement(stored: StoredSale) -> Movement:
         sale = stored.sale
-        folder = stored.files.journal.absolute().parent.name
+        if has_names:
+            site = stored.origin.seller
+        else:
+            site = stored.files.journal.absolute().parent.name if has_folders else ""
         return Movement(
             sale,
             stored.origin,
             days.local(sale.began_us),
             days.local(sale.ended_us),
-            site=stored.origin.seller if has_names else folder if has_folders else "",
+            site=site,
             taxes=issued.taxes_of(sale),
             debt=stored.memory.owed if stored.memory and books else 0,
         )
@@ -176,10 +191,14 @@ def movements_of(
     paid = {each.sale.dialogue: movement(each) for each in sessions}
     found = list[Movement]()
     done = set[str]()
+    ways = _kiosks_ways(kiosks, [each for each in paid if not issued.of_session(each)])
     for dialogue in [*paid, *issued.sessions_of_days]:
+        if dialogue in done:
+            continue
         if not (documents := issued.of_session(dialogue)):
-            found += _without_documents(paid[dialogue], days)
-        elif dialogue not in done:
+            way = ways.get(dialogue, PaymentWay.TOWN)
+            found += _without_documents(paid[dialogue]._replace(payment=way), days)
+        else:
             # A receipt may have payments of other days, such as the first hour of a stay.
             done.update(names := documents[0].sessions)
             others = filter(None, (sessions.named(each) for each in names if each not in paid))
@@ -192,6 +211,25 @@ def movements_of(
     last = days.last or dt.date.max
     found = [each for each in found if first <= each.ended.date() <= last]
     return sorted(found, key=lambda each: (each.ended.timestamp(), each.sale.dialogue))
+
+
+def payment_way(document: SaleDocument) -> PaymentWay:
+    """Return how a receipt was paid, or where the money of a credit note has gone."""
+    if document.member or document.card == ON_ACCOUNT:
+        return PaymentWay.MEMBER
+    if document.payment_id:
+        return PaymentWay.BANK_CARD
+    return PaymentWay.PREPAID_CARD if document.site else PaymentWay.TOWN
+
+
+def _kiosks_ways(
+    kiosks: Callable[[], Sequence[Path]], dialogues: Sequence[str]
+) -> dict[str, PaymentWay]:
+    ways: dict[str, PaymentWay] = {}
+    for journal in kiosks() if dialogues else ():
+        with suppress(TanglewayError):  # The kiosk may run as another user.
+            ways |= load_add_on("kiosk", "ways").payment_ways(journal, dialogues)
+    return ways
 
 
 def _as_test(movement: Movement) -> Movement:
@@ -228,6 +266,7 @@ def _of_documents(
         document=receipt,
         stated=(0, total),
         bank_notes=tuple(documents[1:]) if any(each.provider_id for each in documents) else (),
+        payment=payment_way(receipt),
     )
     if not (extra or documents[1:] or any(each.refund for each in sales)):
         yield issued
@@ -250,7 +289,9 @@ def _of_documents(
         fraction = rest - uncredited if note is documents[-1] else 0
         refund = PaidRefund(at_us=note.dated_us, amount=note.refunded - before.refunded + fraction)
         stated = total - before.refunded, total - note.refunded
-        yield _refund(whole, refund, days)._replace(document=note, stated=stated)
+        yield _refund(whole, refund, days)._replace(
+            document=note, stated=stated, payment=payment_way(note)
+        )
 
     # The kiosk has not passed a refund on yet, or the site has refunded more than the receipt.
     at_us = max((each.at_us for each in refunds), default=0)

@@ -18,6 +18,7 @@ A `Currency` is false for plain tokens, which are neither rounded to cents nor h
 import datetime as dt
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
+from functools import lru_cache
 
 from ledger_core import TOKEN, TOKENS, Currency, currency_in_use
 from ledger_core.units import S_PER_HOUR, WH_PER_KWH
@@ -28,6 +29,9 @@ from tangleway.records import RECEIPT_NUMBER_DIGITS, RecordSettings, TaxSettings
 
 ROUNDING = "rounding"
 
+TAXED_SUMS_KEPT = 16_384
+"""Number of sums whose taxes are remembered: each sum of cents that a usual sale can have."""
+
 ORIGIN_HEAD = ("network", "seller", "currency")
 
 
@@ -36,6 +40,7 @@ PERIODS: dict[str, Callable[[Movement], str | dt.date]] = {
     "week": lambda each: f"{each.ended:%G-W%V}",
     "month": lambda each: f"{each.ended:%Y-%m}",
     "outlet": lambda each: each.outlet,
+    "payment": lambda each: each.payment,
 }
 """Ways to group movements for totals: each function returns the group of one."""
 
@@ -64,7 +69,8 @@ class AccountTables:
         )
         self._usual_taxes = seller.taxes if seller else ()
         is_taxed = seller and (self._has_cents or self._token_currency)
-        rates = [*map(self._taxes_of, movements), self._usual_taxes] if is_taxed else []
+        used = (*map(self._taxes_of, movements), self._usual_taxes) if is_taxed else ()
+        rates = dict.fromkeys(used)
         self._taxes = list(dict.fromkeys(_tax_name(tax) for each in rates for tax in each))
         self._tax_head = (
             *([f"value in {self._token_currency.code}"] if self._token_currency else []),
@@ -104,9 +110,12 @@ class AccountTables:
             *("receipt", "kind", *self._tax_head, *ORIGIN_HEAD, "clock", "number"),
         )
         if any(each.sale.service is Service.TOLL for each in self._movements):
-            rows = ((*self._movement_row(each), each.vehicle_class) for each in self._movements)
-            return self._table("sales", (*head, "class"), rows)
-        return self._table("sales", head, map(self._movement_row, self._movements))
+            rows = (
+                (*self._movement_row(it), it.vehicle_class, it.payment) for it in self._movements
+            )
+            return self._table("sales", (*head, "class", "payment"), rows)
+        rows = ((*self._movement_row(each), each.payment) for each in self._movements)
+        return self._table("sales", (*head, "payment"), rows)
 
     def totals_table(self, by: str) -> SalesTable:
         """Return the totals by member or one of `PERIODS`; each month has its line of rounding."""
@@ -190,10 +199,11 @@ class AccountTables:
         for each in group:
             rates = self._taxes_of(each) if taxes and not each.other else ()
             for sign, kept in zip((-1, 1), each.kept, strict=True):
-                value = currency.round(int(kept * price))
-                gross += sign * value
-                for rate, tax in zip(rates, included_taxes(value, rates, currency), strict=True):
-                    taxes[_tax_name(rate)] += sign * tax.amount
+                if kept:
+                    value = currency.round(kept if own else int(kept * price))
+                    gross += sign * value
+                    for name, amount in _named_taxes(value, rates, currency):
+                        taxes[name] += sign * amount
 
         sums = [gross] if self._token_currency else []
         sums += [gross - sum(taxes.values()), *taxes.values()] if taxes else []
@@ -205,6 +215,14 @@ class AccountTables:
 
 def _is_worth_a_cent(movement: Movement) -> bool:
     return any(_paid_and_refunded([movement], movement.origin.currency))
+
+
+@lru_cache(maxsize=TAXED_SUMS_KEPT)
+def _named_taxes(
+    total: int, rates: tuple[TaxSettings, ...], currency: Currency
+) -> tuple[tuple[str, int], ...]:
+    amounts = (each.amount for each in included_taxes(total, rates, currency))
+    return tuple(zip(map(_tax_name, rates), amounts, strict=True))
 
 
 def _tax_name(tax: TaxSettings) -> str:

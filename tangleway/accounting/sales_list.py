@@ -15,7 +15,7 @@ from ledger_core.units import US_PER_DAY
 from tangleway.accounting.movements import Movement, movements_of
 from tangleway.accounting.refund_reasons import RefundReasons
 from tangleway.accounting.sales_files import SalesFiles
-from tangleway.accounting.sold_sessions import BriefReading, Days, SoldSessions
+from tangleway.accounting.sold_sessions import BriefReading, Days, Detail, SoldSessions
 from tangleway.basics.add_ons import load_add_on
 from tangleway.negotiation import SERVICES, VIA, Service
 from tangleway.records import RECEIPT_NUMBER_DIGITS
@@ -58,7 +58,9 @@ class SalesList:
     def read(self, first: dt.date | None, last: dt.date | None) -> ListedDays:
         """Return the rows from one day to another; None is no limit."""
         days = Days(first, last, self.zone)
-        with SoldSessions(self._sellers, list(Service), days, brief=self._brief) as sessions:
+        with SoldSessions(
+            self._sellers, list(Service), days, detail=Detail.SUMS, brief=self._brief
+        ) as sessions:
             movements = movements_of(sessions, has_folders=False, books=self._books)
         payers = self._payers(movements)
         marks = self._marks()

@@ -60,6 +60,12 @@ class _Table(msgspec.Struct, frozen=True, array_like=True):
     columns: Annotated[list[_Column], msgspec.Meta(min_length=COLUMNS, max_length=COLUMNS)]
 
 
+_decode_table = msgspec.msgpack.Decoder(_Table).decode
+
+_SMALL_ERRORS = [(byte >> 1) ^ -(byte & 1) for byte in range(256)]
+"""The error that each byte of a single plane stands for; see `_compress`."""
+
+
 def pack_bill(bill: Bill) -> bytes | None:
     """Return a bill in its packed form; None if it is empty, or could not be restored exactly."""
     if not bill.chunks:
@@ -86,7 +92,7 @@ def unpack_bill(packed: bytes) -> Bill:
     Raises:
         msgspec.MsgspecError: The data is damaged.
     """
-    table = msgspec.msgpack.decode(packed, type=_Table)
+    table = _decode_table(packed)
     steps = np.zeros((COLUMNS, table.chunks), dtype=np.int64)
     for number, column in enumerate(table.columns):
         if column.planes or column.slope:
@@ -101,6 +107,20 @@ def unpack_bill(packed: bytes) -> Bill:
     return Bill(
         chunks=tuple([Chunk(start=start, end=end, cost=cost) for start, end, cost in parts])
     )
+
+
+def packed_stay_s(packed: bytes) -> int:
+    """Return `usage.stay_s` of a packed bill, without building its chunks. [simulated s]
+
+    Raises:
+        msgspec.MsgspecError: The data is damaged.
+    """
+    table = _decode_table(packed)
+    stay = table.columns[0]  # No other column predicts the first.
+    if len(stay.planes) == 1 and not stay.is_drifting:  # The usual case is faster without NumPy.
+        return sum(map(_SMALL_ERRORS.__getitem__, _inflate(stay.planes[0], table.chunks)))
+    errors = _decompress(stay.planes, table.chunks)
+    return int((errors.cumsum() if stay.is_drifting else errors).sum())
 
 
 def _numbers_of(reading: Reading) -> tuple[int, ...]:
@@ -184,17 +204,21 @@ def _deflate(plane: bytes) -> bytes:
     return min(results, key=len)
 
 
+def _inflate(plane: bytes, count: int) -> bytes:
+    try:
+        content = zlib.decompressobj(RAW_DEFLATE).decompress(plane, count + 1)
+    except zlib.error as error:
+        raise msgspec.DecodeError(f"a column of the bill is damaged ({error})") from error
+    if len(content) != count:
+        raise msgspec.DecodeError("a column of the bill has the wrong length")
+    return content
+
+
 def _decompress(planes: list[bytes], count: int) -> Numbers:
     """Return the `count` errors of a column."""
     table = np.zeros((count, NUMBER_SIZE), dtype=np.uint8)
     for number, plane in enumerate(planes):
-        try:
-            content = zlib.decompressobj(RAW_DEFLATE).decompress(plane, count + 1)
-        except zlib.error as error:
-            raise msgspec.DecodeError(f"a column of the bill is damaged ({error})") from error
-        if len(content) != count:
-            raise msgspec.DecodeError("a column of the bill has the wrong length")
-        table[:, number] = np.frombuffer(content, dtype=np.uint8)
+        table[:, number] = np.frombuffer(_inflate(plane, count), dtype=np.uint8)
 
     unsigned = table.view("<u8").ravel()
     # This reverses the numbering in `_compress`: 0, 1, 2, 3 … become 0, -1, 1, -2 …

@@ -3,6 +3,7 @@
 import datetime as dt
 from collections import Counter
 from collections.abc import Iterable
+from enum import StrEnum
 from typing import NamedTuple, Self
 
 import msgspec
@@ -16,6 +17,16 @@ CORRECTION = "correction"
 """Money of a refund or a dispute that has come back from a bank."""
 
 PLACE_NOUNS = {"charge": "outlet", "park": "bay"}
+
+
+class PaymentWay(StrEnum):
+    """How a sale was paid."""
+
+    TOWN = "town"
+    """From an account on the ledger, as a car's agent pays."""
+    MEMBER = "member"
+    PREPAID_CARD = "prepaid card"
+    BANK_CARD = "bank card"
 
 
 def place_text(service: str, place: str) -> str:

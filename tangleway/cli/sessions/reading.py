@@ -2,16 +2,21 @@
 
 import datetime as dt
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Annotated, NamedTuple, Self
 
 from typer import Option
 
 from ledger_core import Currency, InputError
+from tangleway.accounting.movements import movements_of
+from tangleway.accounting.sales_accounts import AccountTables
 from tangleway.accounting.sales_files import SalesFiles
 from tangleway.accounting.sales_list import SalesList
+from tangleway.accounting.sold_sessions import Days, Detail, SoldSessions
 from tangleway.basics.terminal_lines import remark
 from tangleway.cli.receipt.books import books_near, kiosk_journals, records_near
+from tangleway.negotiation import Service
 from tangleway.operations.folders.network_currency import (
     AGENTS,
     journals_currency,
@@ -79,6 +84,26 @@ def sellers_at(paths: Sequence[Path]) -> tuple[list[SalesFiles], Currency]:
     if len(currencies) > 1:
         raise InputError("these sellers have different currencies: export each one by itself")
     return list(sellers.values()), currencies.pop()
+
+
+def read_accounts(
+    sellers: Sequence[SalesFiles],
+    days: Days,
+    seller: RecordSettings | None,
+    *,
+    paths: Sequence[Path],
+    books: Sequence[ReceiptBook],
+    detail: Detail,
+) -> tuple[SoldSessions, AccountTables]:
+    """Read all sales of some days; `paths` are those of the option `--data`."""
+    kiosks = partial(kiosk_journals, [*(each.journal for each in sellers), *paths])
+    has_several = len(sellers) > 1
+    has_names = len(paths) > 1 or (has_several and whole_site(paths[0]) is not None)
+    with SoldSessions(sellers, list(Service), days, detail=detail) as sales:
+        movements = movements_of(
+            sales, has_folders=has_several, has_names=has_names, books=books, kiosks=kiosks
+        )
+    return sales, AccountTables(movements, seller)
 
 
 def check_books(sellers: Sequence[SalesFiles]) -> None:

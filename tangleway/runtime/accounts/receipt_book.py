@@ -10,7 +10,6 @@ issued late has the rate of its day.
 
 import datetime as dt
 from collections.abc import Callable, Sequence
-from decimal import Decimal
 from functools import lru_cache
 from pathlib import Path
 from types import SimpleNamespace
@@ -61,7 +60,17 @@ BOOK_FILE = "issued.db"
 SERIES_LETTERS = "BCDFGHJKLMNPQRSTVWXZ"
 """Three of these tell apart the series that begin on one day, which cannot know each other."""
 
+ROWS_AT_ONCE = 500
+"""Number of rows that are fetched in one step, so that a year of them never waits in memory."""
+
 _KINDS = {str(each): each for each in ElementKind}
+
+_decode_usage = msgspec.json.Decoder(Usage).decode
+_decode_taxes = msgspec.json.Decoder(tuple[IncludedTax, ...]).decode
+
+# Nearly all documents have the same of these.
+_texts_of = lru_cache(maxsize=8)(msgspec.json.Decoder(tuple[str, ...]).decode)
+_currency_of = lru_cache(maxsize=8)(Currency.announced)
 
 TaxPeriods = Sequence[tuple[int, tuple[TaxSettings, ...]]]
 """The start of each period with its taxes, oldest first. [µs since 1970]"""
@@ -294,8 +303,11 @@ def _select(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocume
     whole_rows = select(*document_columns(file).values())
     rows = file.execute(whole_rows.where(condition).order_by(DOCUMENTS.c.row_order))
     names = list(rows.keys())  # A row's own attributes are much slower.
+    batches = rows.partitions(ROWS_AT_ONCE)
     return [
-        _document_of(SimpleNamespace(**dict(zip(names, each, strict=True)))) for each in rows.all()
+        _document_of(SimpleNamespace(**dict(zip(names, each, strict=True))))
+        for batch in batches
+        for each in batch
     ]
 
 
@@ -338,30 +350,25 @@ def _insert(file: Connection, document: SaleDocument) -> None:
 
 
 def _document_of(row: SimpleNamespace) -> SaleDocument:
-    decode = msgspec.json.decode
-    kinds = _KINDS
     content = SalesReceipt(
         number=row.receipt_id,
         seller=row.seller,
-        address=tuple(decode(row.address)),
-        tax_numbers=tuple(decode(row.tax_numbers)),
+        address=_texts_of(row.address),
+        tax_numbers=_texts_of(row.tax_numbers),
         note=row.note,
         service=Service(row.service),
         place=row.place,
         started=_time_of(row.started),
         ended=_time_of(row.ended),
-        usage=decode(row.usage, type=Usage),
-        currency=Currency.announced(row.currency),
+        usage=_decode_usage(row.usage),
+        currency=_currency_of(row.currency),
         lines=tuple(
-            ReceiptLine(**each | {"kind": kinds.get(each["kind"], each["kind"])})
-            for each in decode(row.lines)
+            ReceiptLine(**each | {"kind": _KINDS.get(each["kind"], each["kind"])})
+            for each in msgspec.json.decode(row.lines)
         ),
         total=row.total,
         vehicle_class=row.vehicle_class or "",
-        taxes=tuple(
-            IncludedTax(**each | {"percentage": Decimal(each["percentage"])})
-            for each in decode(row.taxes)
-        ),
+        taxes=_decode_taxes(row.taxes),
     )
     return SaleDocument(
         sale=row.amends or row.sale,

@@ -82,9 +82,10 @@ class _Billed(msgspec.Struct):
 
 
 class _ArchivedState(msgspec.Struct, array_like=True):
-    """The first field of a `DialogueArchive`."""
+    """The first fields of a `DialogueArchive`."""
 
     state: bytes
+    packed_bill: bytes | None
 
 
 _STATE_DECODER = msgspec.msgpack.Decoder(_ArchivedState)
@@ -158,8 +159,15 @@ def state_in_column(stored: bytes) -> bytes:
     Raises:
         msgspec.MsgspecError: The archive is damaged.
     """
-    content = _content_of(stored)
-    return stored if content is None else _STATE_DECODER.decode(content).state
+    return state_and_packed_bill(stored)[0]
+
+
+def state_and_packed_bill(stored: bytes) -> tuple[bytes, bytes | None]:
+    """Return `state_in_column`, and the dialogue's bill if that is archived in packed form."""
+    if (content := _content_of(stored)) is None:
+        return stored, None
+    archived = _STATE_DECODER.decode(content)
+    return archived.state, archived.packed_bill
 
 
 def _content_of(stored: bytes) -> bytes | None:

@@ -67,7 +67,7 @@ def test_a_workbook_has_sales_and_totals(site: Path) -> None:
     export = ["sessions", "export", "--data", str(site)]
     assert run_command([*export, "--format", "xlsx", "-o", str(file)]) == 0
     book = openpyxl.load_workbook(file)
-    assert book.sheetnames == ["sales", "day", "week", "month", "outlet"]
+    assert book.sheetnames == ["sales", "day", "week", "month", "outlet", "payment"]
     assert book["sales"]["A2"].is_date, "so that sales can be filtered by month"
     head, *rows = book["outlet"].values
     assert head[:6] == ("outlet", "sales", "kWh", "hours", "tokens", "given back")

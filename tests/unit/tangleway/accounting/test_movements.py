@@ -4,6 +4,7 @@ import datetime as dt
 from pathlib import Path
 from types import SimpleNamespace
 
+import pytest
 from msgspec.structs import replace
 
 from ledger_core import Currency
@@ -75,3 +76,28 @@ def test_sale_whose_payment_was_lost_stays_in_the_totals_and_is_offset_by_a_sepa
         "lost 2027-03 0.00 1.26",
         "rounding 2027-03 0.00 0.00",
     ]
+
+
+@pytest.mark.parametrize(
+    ("facts", "way"),
+    [
+        ({}, "town"),
+        ({"site": "mill"}, "prepaid card"),
+        ({"site": "mill", "payment_id": "pi_1", "card": "Visa"}, "bank card"),
+        ({"site": "mill", "member": "Anna", "card": "on account"}, "member"),
+        ({"site": "mill", "card": "on account"}, "member"),
+    ],
+)
+def test_sale_and_its_refund_say_how_they_were_paid(tmp_path, facts, way):
+    content = sales_receipt(replace(sold(), paid=1_260_000), SELLER, EURO)
+    receipt = SaleDocument(sale="s", sessions=("ab",), content=content, dated=APRIL, **facts)
+    (book := ReceiptBook(tmp_path)).issue(receipt, refunded=260_000, at=APRIL)
+    refund = PaidRefund(at_us=APRIL_US, amount=260_000)
+    sale = BookedSale("ab", Service.CHARGE, None, "", 0, APRIL_US, 63, 1_260_000, refund)
+    origin, files = SaleOrigin("mill", "pilot", EURO), SalesFiles(Path(), Path())
+    journal = Journal([StoredSale(sale, origin, files, None)])
+    tables = AccountTables(movements_of(journal, has_folders=False, books=[book]), SELLER)
+
+    assert lines(tables.sales_table(), "kind", "payment") == [f"sale {way}", f"refund {way}"]
+    totals = lines(tables.totals_table("payment"), "payment", "EUR", "given back")
+    assert totals == [f"{way} 1.26 0.26", "rounding 0.00 0.00"]

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 from msgspec import UNSET
 
-from tangleway.negotiation import Bill, Chunk, GrantedPower, Reading, pack_bill, unpack_bill
+from tangleway.negotiation import Bill, Chunk, GrantedPower, Reading, pack_bill, packed_stay_s, unpack_bill
 from tangleway.runtime.sessions.meter_polling import READING_DELAY_US, ReadingTimes
 
 BEGAN_US = 1_798_000_000_123_456
@@ -58,6 +58,13 @@ def test_any_bill_survives_packing_and_unpacking(seed):
     chunks = (Chunk(start=a, end=b, cost=chance.getrandbits(40)) for a, b in pairwise(readings))
     bill = Bill(chunks=tuple(chunks))
     assert unpack_bill(pack_bill(bill)).encode() == bill.encode()
+    assert packed_stay_s(pack_bill(bill)) == bill.usage.stay_s
+
+
+@pytest.mark.parametrize("count", [2, 3, 30, 500])
+def test_stay_of_a_packed_charge_is_that_of_its_bill(count):
+    bill = bill_of(night()[:count])
+    assert packed_stay_s(pack_bill(bill)) == bill.usage.stay_s > 0
 
 
 def test_empty_gapped_or_out_of_range_bill_is_not_packed():
