@@ -7,7 +7,8 @@ import msgspec
 import pytest
 from msgspec import UNSET
 
-from tangleway.negotiation import Bill, Chunk, GrantedPower, Reading, pack_bill, packed_stay_s, unpack_bill
+from tangleway.negotiation import Bill, Chunk, GrantedPower, Reading, pack_bill, unpack_bill
+from tangleway.negotiation.packed_bill import packed_stay_s
 from tangleway.runtime.sessions.meter_polling import READING_DELAY_US, ReadingTimes
 
 BEGAN_US = 1_798_000_000_123_456
