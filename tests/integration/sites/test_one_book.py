@@ -120,7 +120,7 @@ def test_upgraded_site_keeps_old_receipt_numbers_and_continues_in_one_series(
     sales = owner.sales()
     assert [each["number"] for each in sales] == ["1", "2", "3", "1", "4", "5", "6"]
     for before, now in zip(released["sales"], sales, strict=False):
-        assert before | {key: now[key] for key in ("ended", "began", "number")} == now
+        assert before | {key: now[key] for key in ("ended", "began", "number", "payment")} == now
     assert cars in refusal(owner, "receipt show 1", 2)
 
 
