@@ -1,7 +1,7 @@
 """The state of a car park or toll gate, as `gate show` and the dashboard receive it.
 
-A seller of an earlier release sends only some fields, so the others have defaults. No field
-contains a number plate.
+Each kind of seller sends only its own fields, so all have defaults. No field contains a number
+plate.
 """
 
 from enum import StrEnum
@@ -128,8 +128,6 @@ class GateView(msgspec.Struct, frozen=True, kw_only=True):
     faults: dict[str, str] = {}
     """A sentence for each barrier or other part that has a problem."""
     orders: tuple[NotedOrder, ...] = ()
-    newer_orders: tuple[NotedOrder, ...] = ()
-    """The commands with `NEWER_VERBS`. They are moved to `orders`."""
 
     bays: int = 0
     free_bays: int = 0
@@ -152,12 +150,3 @@ class GateView(msgspec.Struct, frozen=True, kw_only=True):
     unpaid_plates: UnpaidPlates | None = None
     """None unless it is a gantry with a camera."""
     unmatched: tuple[UnmatchedPayment, ...] = ()
-
-    def __post_init__(self) -> None:
-        if self.newer_orders:
-            orders = sorted((*self.orders, *self.newer_orders), key=lambda each: each.at_us)
-            msgspec.structs.force_setattr(self, "orders", tuple(orders))
-            msgspec.structs.force_setattr(self, "newer_orders", ())
-        if not self.lanes:
-            lanes = tuple(LaneView(name=name) for name in self.barriers)
-            msgspec.structs.force_setattr(self, "lanes", lanes)

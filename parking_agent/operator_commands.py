@@ -52,8 +52,8 @@ class Verb(StrEnum):
     """Record that a gantry's unpaid crossing need not be paid."""
 
 
-NEWER_VERBS = frozenset({Verb.DISMISS, Verb.SETTLE, Verb.WAIVE})
-"""Released dashboards cannot read these, so `show` lists their commands apart."""
+LIST_VERBS = frozenset({Verb.DISMISS, Verb.SETTLE, Verb.WAIVE})
+"""The commands that concern lines of a list for staff, instead of a car."""
 
 
 class SiteStanding(StrEnum):
@@ -80,7 +80,7 @@ class OperatorCommand(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     """The barrier to open."""
     who: str = ""
     """The car: its bay, its card's number, its plate, or the beginning of a session's id. For
-    `NEWER_VERBS`, the ids of the lines, separated by spaces."""
+    `LIST_VERBS`, the ids of the lines, separated by spaces."""
     amount: int | None = None
     """The amount to refund, None for everything that was paid. [base units]"""
     by: str = ""
@@ -88,7 +88,7 @@ class OperatorCommand(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     reason: str = ""
     kiosk: str | msgspec.UnsetType = msgspec.UNSET
     """For a refund: the socket of the kiosk that has taken a bank card, if the sender knows it. It
-    is never stored, because releases up to 0.11.0 could not read such a command."""
+    only routes the command, and is not stored."""
 
     def __post_init__(self) -> None:
         """Check the length of all texts."""

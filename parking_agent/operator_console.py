@@ -44,7 +44,6 @@ from parking_agent.lane_watch import LaneWatch
 from parking_agent.operator_commands import (
     ALL_BARRIERS as ALL_BARRIERS,
     EVERYBODY as EVERYBODY,
-    NEWER_VERBS,
     TEXT_LENGTH_MAX as TEXT_LENGTH_MAX,
     NotedOrder as NotedOrder,
     OperatorCommand as OperatorCommand,
@@ -136,7 +135,7 @@ class OperatedSite(Protocol):
         """
 
     async def clear_lines(self, verb: Verb, ids: list[str]) -> str:
-        """Carry out one of `NEWER_VERBS` for some lines of a list; return the result as text.
+        """Carry out one of `LIST_VERBS` for some lines of a list; return the result as text.
 
         Raises:
             InputError: There is no such line, or the verb is not for this kind of site.
@@ -365,8 +364,6 @@ class OperatorConsole:
         """Return the site's state and the latest commands, and the cars with a typed plate."""
         # Commands are kept forever, so there may be many.
         saved = [*(await self._journal.notes(ORDER_NOTE)).values()][-ORDERS_SHOWN:]
-        commands = [msgspec.json.decode(each) for each in saved]
-        newer = [each for each in commands if each["order"]["verb"] in NEWER_VERBS]
         sales = await self._journal.latest_sales(SESSIONS_SHOWN)
         lanes = await self._lanes.views(exits=getattr(self._site, "exits", ()))
         facts: dict[str, object] = {
@@ -378,10 +375,8 @@ class OperatorConsole:
             "sensors": self._sensor_values(),
             "inside": (),
             "paid": [_payment_of(sale) for sale in sales if sale.paid],
-            "orders": [each for each in commands if each not in newer],
+            "orders": [msgspec.json.decode(each) for each in saved],
         }
-        if newer:
-            facts["newer_orders"] = newer
         if plate and isinstance(self._site, ParkingByHand):
             facts["with_plate"] = self._site.sessions_with_plate(plate)
         facts |= msgspec.to_builtins(await self._site.staff_facts())

@@ -25,7 +25,7 @@ KIOSK_TIMEOUT_S = 30.0
 
 
 async def report_unsold_cables(overview: SiteOverview, *, seller: str, kiosk: Path) -> None:
-    """Send the reports until cancelled. A kiosk of an earlier release refuses them."""
+    """Send the reports until cancelled."""
     clock = overview.parts.clock
     outlets = tuple(overview.parts.site.outlets)
     reported = set[str]()

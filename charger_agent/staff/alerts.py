@@ -2,25 +2,18 @@
 
 from msgspec.structs import replace
 
-from charger_agent.staff.messages import SiteAlert, SiteEvent, SiteEventKind, SiteView
-from tangleway.alerts.alert import Alert, Level, alert_of
-from tangleway.alerts.problem import GENERAL, quoted
+from charger_agent.staff.messages import SiteEvent, SiteEventKind, SiteView
+from tangleway.alerts.alert import Alert, Level
 from tangleway.alerts.staff_link import LINK_EXPIRED, REFUSAL_SHOWN_US, SeenBadge
 
 
 def faults_in(view: SiteView) -> list[Alert]:
     """Return an alert for each outlet or other part that has a problem."""
     return [
-        _about_part(each, subject=view.name, about=about)
+        replace(each.as_alert(), subject=view.name, about=about)
         for each in (*view.alerts, *view.warnings)
         for about in each.about
     ]
-
-
-def _about_part(shown: SiteAlert, *, subject: str, about: str) -> Alert:
-    if shown.kind == GENERAL:  # Up to 0.10.0, the reply had only sentences.
-        return alert_of(quoted(shown.text), subject=subject, about=about, at_us=shown.since_us)
-    return replace(shown.as_alert(), subject=subject, about=about)
 
 
 def warnings_in(view: SiteView) -> list[Alert]:

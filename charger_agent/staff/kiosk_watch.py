@@ -70,7 +70,7 @@ class KioskWatch:
         except UnavailableError:
             self._silent_since_us = self._silent_since_us or asked_us
             return
-        except RefusedError:  # A kiosk of an earlier release has no reports, but it runs.
+        except RefusedError:  # The kiosk has failed to make its report, but it runs.
             self.report = KioskReport()
         self._silent_since_us = 0
         self._reported_us = asked_us

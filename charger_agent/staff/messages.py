@@ -338,7 +338,7 @@ class SiteHistory(msgspec.Struct, frozen=True, kw_only=True):
     quarters: tuple[SiteQuarter, ...] = ()
     """The last 24 hours, oldest first."""
     minutes: tuple[SiteMinute, ...] = ()
-    """The same time in more detail; sites up to 0.5.0 record none."""
+    """The same time in more detail."""
     coming_prices: tuple[int, ...] = ()
     """The price of a kWh in each quarter hour, starting with the current one."""
     planned_w: tuple[int, ...] = ()

@@ -170,7 +170,7 @@ async def dismiss(site: RunningSite, command: SiteCommand) -> SiteReply:
 
 async def _dismiss_shortfalls(site: RunningSite, name: str) -> bool:
     """End the kiosk's alerts about an outlet's shortfalls; return whether there were any."""
-    if site.kiosk.report.alerts:
+    if site.kiosk.report.open_alerts:
         with contextlib.suppress(TanglewayError):
             request = DismissShortfalls(seller=site.settings.name, outlet=name)
             return bool((await site.kiosk.ask(request)).purchases)

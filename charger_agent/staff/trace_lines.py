@@ -24,12 +24,12 @@ def trace_facts(device: str, entries: Sequence[TraceEntry]) -> dict[str, Any]:
 
 
 def entries_in(facts: Mapping[str, Any]) -> list[TraceEntry]:
-    """Return the entries in the facts of a reply, oldest first; older sites send only frames."""
+    """Return the entries in the facts of a reply, oldest first."""
     kinds = {True: TraceKind.RECEIVED, False: TraceKind.SENT}
     frames = [
         TraceEntry(it["at_us"], kinds[it["is_from_station"]], it["frame"]) for it in facts["frames"]
     ]
-    events = msgspec.convert(facts.get("events", []), list[TraceEntry])
+    events = msgspec.convert(facts["events"], list[TraceEntry])
     return sorted([*events, *frames], key=lambda each: each.at_us)
 
 

@@ -25,19 +25,19 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """The state of an agent; a seller reports only its faults."""
 
     faults: dict[str, str] = {}
-    """Cause and remedy, by the part that has the problem."""
+    """Only in the dashboard's recordings up to 0.10.0: a sentence for each part with a problem."""
     alerts: tuple[Alert, ...] = ()
-    """All its alerts and warnings, with their kinds; empty in a report of 0.10.0 or earlier."""
+    """All its alerts and warnings."""
     runner_faults: dict[str, str] = {}
-    """The faults that `site run` sees from outside."""
+    """Like `faults`, for `site run`."""
     runner_alerts: tuple[Alert, ...] = ()
-    """The same with their kinds."""
+    """The alerts that `site run` sees from outside."""
     at_us: int = 0
     """When the car has written it; 0 if there is no report. [µs since 1970]"""
     has_stopped: bool = False
     """Whether a car's agent has ended, or a site together with its own node and broker."""
     is_waiting: bool = False
-    """Whether one of `runner_faults` keeps a site with its own node and broker from opening."""
+    """Whether one of `runner_alerts` keeps a site with its own node and broker from opening."""
     activity: str = ""
     """What the car does, in a few words."""
     balance: int | None = None
@@ -56,11 +56,11 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     @classmethod
     def of(cls, faults: Faults) -> Self:
         """Return the report with a table's problems."""
-        return cls(faults=faults.published, alerts=tuple(fault_alerts(faults)))
+        return cls(alerts=tuple(fault_alerts(faults)))
 
     @property
     def open_alerts(self) -> Sequence[Alert]:
-        """The agent's own alerts, whichever release has reported them."""
+        """The agent's own alerts, also from a recording that has only `faults`."""
         return self.alerts or quoted_alerts(self.faults)
 
     @property

@@ -140,7 +140,7 @@ class KioskReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     error: str = ""
     """Why nothing was done."""
     exit_code: int = 0
-    """The exit code of that error; 0 from a kiosk of 0.11.0 or earlier."""
+    """The exit code of that error."""
     bank_refund: BankRefund | None = None
     """None if the ledger has to pay the refund."""
     takes_bank_cards: bool = True
@@ -154,7 +154,5 @@ class KioskReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     unknown_badges: tuple[SeenBadge, ...] = ()
     member_problems: tuple[str, ...] = ()
     """A sentence for each row of the members' file that cannot be used."""
-    alerts: dict[str, str] = {}
-    """The kiosk's problems by part, which a site without `site run` shows and posts."""
     open_alerts: tuple[Alert, ...] = ()
-    """The same with their kinds; empty from a kiosk of 0.10.0 or earlier."""
+    """The kiosk's problems, which a site without `site run` shows and posts."""

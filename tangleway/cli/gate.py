@@ -19,7 +19,7 @@ from ledger_core import (
 )
 from ledger_core.units import US_PER_S
 from parking_agent.gate_view import UNCOLLECTED, UNMATCHED, card_text
-from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, NEWER_VERBS, Reply
+from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, LIST_VERBS, Reply
 from tangleway.alerts.alert import quoted_alerts
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import SESSION_DIGITS_MIN, Json
@@ -343,10 +343,9 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
         text = f"{sale['session'][:8]}  {_time_text(sale['at_us'])}  {what}"
         lines.append(f"paid      {text}{refund_text}")
 
-    commands = (*facts["orders"], *facts.get("newer_orders", ()))
-    for command in sorted(commands, key=lambda each: each["at_us"]):
+    for command in facts["orders"]:
         order = command["order"]
-        target = "" if order["verb"] in NEWER_VERBS else order.get("who", "")[:8]
+        target = "" if order["verb"] in LIST_VERBS else order.get("who", "")[:8]
         parts = (order["verb"], order.get("barrier", ""), target)
         who = order.get("by", "") or f"user {command['user']}"
         why = f" ({order['reason']})" if order.get("reason") else ""

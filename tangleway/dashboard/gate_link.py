@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 
 from ledger_core import Currency, RefusedError, TanglewayError, use_currency
-from ledger_core.units import US_PER_DAY, US_PER_S
+from ledger_core.units import US_PER_DAY
 from parking_agent.gate_view import GateView
 from parking_agent.operator_commands import (
     ANSWER_TIMEOUT_S,
@@ -75,8 +75,6 @@ class GateLink:
             return
         if view.currency:  # The node may answer much later.
             use_currency(Currency.announced(view.currency))
-        if not view.as_of_us:  # It runs an earlier release.
-            view = msgspec.structs.replace(view, as_of_us=int(time.time() * US_PER_S))
         self.view = view
         self.found = dict.fromkeys(view.with_plate, plate)
         self.trouble = ""

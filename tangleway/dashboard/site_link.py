@@ -1,7 +1,6 @@
 """The data of a site's screens: from the site's socket, or from its telemetry and journal."""
 
 import asyncio
-import datetime as dt
 import socket as sockets
 from collections.abc import Callable
 from contextlib import suppress
@@ -76,9 +75,8 @@ class SiteLink:
         self._informed: tuple[Model | None, SiteView | None] = (None, None)
         self._stored_events: tuple[SiteEvent, ...] = ()
         self._history_asked_us = 0
-        self._peaks_w: dict[dt.date | None, int] = {}
         self.history: SiteHistory | None = None
-        """None while the site does not answer, and for sites up to 0.4.0."""
+        """None while the site does not answer."""
         self.trouble = ""
         """Why the site takes no commands; empty if it does, or has not been asked yet."""
 
@@ -111,15 +109,7 @@ class SiteLink:
             self._history_asked_us = view.as_of_us
             reply = await self.send("history")
             self.history = None if reply.exit_code else msgspec.convert(reply.facts, SiteHistory)
-        is_old = view.peak_w is None
-        self._answered = self._with_peak(view, self.history) if self.history and is_old else view
-
-    def _with_peak(self, view: SiteView, history: SiteHistory) -> SiteView:
-        """Add the highest power seen today; sites up to 0.5.0 report only means, which can fall."""
-        today = max(history.revenue, default=None)
-        total_w = view.power_w + (view.building_w or 0)
-        self._peaks_w = {today: max(self._peaks_w.get(today, 0), history.peak_today_w, total_w)}
-        return msgspec.structs.replace(view, peak_w=self._peaks_w[today])
+        self._answered = view
 
     async def keep_updating(self, viewer: Callable[[], Viewer]) -> None:
         """Add the site's knowledge to the viewer's sessions, until cancelled."""

@@ -54,7 +54,7 @@ def merge_sessions(model: Model, view: SiteView, todays_sales: Iterable[SiteEven
             session.reason = plain(sale.text)
             session.billed = sale.cost
             session.paid = session.billed
-        session.unearned = max(0, session.paid - sale.cost)  # Sites up to 0.4.0 do not publish it.
+        session.unearned = max(0, session.paid - sale.cost)  # The viewer may have missed its end.
 
     running = {each.receipt: each for each in view.outlets if each.receipt}
     for number, outlet in running.items():

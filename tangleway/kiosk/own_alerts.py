@@ -42,7 +42,7 @@ class KioskAlerts:
     async def _send_telemetry(self) -> None:
         """Add the alerts to the message about debts.
 
-        At any other kind of message, released dashboards would list the kiosk, and then miss it.
+        At any other kind of message, a dashboard would list the kiosk, and then miss it.
         """
         runtime = self._runtime
         telemetry = public_telemetry(runtime)

@@ -248,7 +248,6 @@ class SiteStaffDesk:
             purchases=tuple(sorted(purchases, key=lambda each: each.began_us)),
             unknown_badges=tuple([each for each in unknown.values() if await self._is_new(each)]),
             member_problems=tuple(self._member_problems()[:PROBLEMS_REPORTED_MAX]),
-            alerts=faults.published,
             open_alerts=tuple(fault_alerts(faults)),
         )
 

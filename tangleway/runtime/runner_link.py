@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from tangleway.alerts.alert import Alert, published, quoted_alerts
+from tangleway.alerts.alert import Alert
 from tangleway.runtime.errors import PeerUnreachableError
 from tangleway.runtime.links import ask_agent
 
@@ -26,7 +26,7 @@ UNANSWERED_MAX = 4
 """After so many unanswered questions in a row, about 20 seconds, `site run` counts as frozen."""
 
 ASK_FOR_REPORT = b"report"
-"""The question for a `RunnerReport`. Up to 0.10.0, every answer was a table of texts."""
+"""The question for a `RunnerReport`."""
 
 
 class RunnerReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -54,11 +54,7 @@ def ask_runner(socket: Path) -> RunnerReport | None:
         answer = ask_agent(runner_socket(socket), ASK_FOR_REPORT, within_s=RUNNER_TIMEOUT_S)
     except PeerUnreachableError:
         return None
-    try:
-        return msgspec.json.decode(answer, type=RunnerReport)
-    except msgspec.ValidationError:
-        texts = msgspec.json.decode(answer, type=dict[str, str])
-        return RunnerReport(open_alerts=tuple(quoted_alerts(texts)))
+    return msgspec.json.decode(answer, type=RunnerReport)
 
 
 def runner_alerts(socket: Path) -> tuple[Alert, ...]:
@@ -70,14 +66,12 @@ def runner_alerts(socket: Path) -> tuple[Alert, ...]:
 def is_closed(socket: Path) -> bool:
     """Return whether nobody listens at a socket; a runner that is slow to answer still does."""
     try:
-        ask_agent(socket, b"alerts", within_s=1)
+        ask_agent(socket, ASK_FOR_REPORT, within_s=1)
     except PeerUnreachableError as error:
         return isinstance(error.__cause__, FileNotFoundError | ConnectionRefusedError)
     return False
 
 
-def runner_answer(question: bytes, alerts: Sequence[Alert], *, runs_kiosk: bool) -> bytes:
-    """Return the answer of `site run` to a program of any release."""
-    if question.strip() != ASK_FOR_REPORT:
-        return msgspec.json.encode(published(alerts))
+def runner_answer(alerts: Sequence[Alert], *, runs_kiosk: bool) -> bytes:
+    """Return the answer of `site run`."""
     return msgspec.json.encode(RunnerReport(open_alerts=tuple(alerts), runs_kiosk=runs_kiosk))

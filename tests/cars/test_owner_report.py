@@ -31,7 +31,7 @@ async def test_money_on_hold_does_not_trigger_the_low_balance_alert(road):
     assert anna.spent > 4, "so much is on hold"
     assert report.balance == pytest.approx(MONEY * TOKEN, abs=TOKEN)
     assert report.activity.startswith("charges at mill")
-    assert not report.faults
+    assert not report.alerts
 
 
 @trip

@@ -94,9 +94,8 @@ async def test_staff_find_a_car_by_plate_or_card_and_dismiss_a_warning(tmp_path,
         ["bay-1", "bay-2"],
         False,
     )
-    # Released dashboards could not read `dismiss` among the orders.
-    assert [each["order"]["who"] for each in shown["orders"]] == [cars[2].stay.hex()]
-    assert [each["order"]["verb"] for each in shown["newer_orders"]] == ["dismiss"]
+    assert sorted(each["order"]["verb"] for each in shown["orders"]) == ["dismiss", "left"]
+    assert cars[2].stay.hex() in [each["order"]["who"] for each in shown["orders"]]
     assert not [file for file in tmp_path.glob("journal*") if b"KA-NN" in file.read_bytes()]
 
 

@@ -303,11 +303,11 @@ async def check_that_staff_can_dismiss_the_shortfall(site):
     await staff.events.open()
     await staff.closures.load()
     await staff.kiosk.refresh()
-    (alert,) = staff.kiosk.report.alerts.values()
+    (alert,) = (each.problem for each in staff.kiosk.report.open_alerts)
     assert alert.endswith(f"tangleway site dismiss {outlet}")
 
     reply = await resume(staff, SiteCommand(verb="resume", target=outlet))
     assert reply.text.endswith("its shortfalls are dismissed")
     await site.restart_kiosk()
     await staff.kiosk.refresh()
-    assert not staff.kiosk.report.alerts
+    assert not staff.kiosk.report.open_alerts

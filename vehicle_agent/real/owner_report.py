@@ -95,11 +95,9 @@ class OwnerReport:
         signals = self._car.signals
         budget = self._car.budget
         outcome = self._car.lines if self._car.lines.latest else self._earlier
-        faults = self.faults()
         return LocalReport(
             at_us=self._runtime.clock.now_us(),
-            faults=faults.published,
-            alerts=tuple(fault_alerts(faults)),
+            alerts=tuple(fault_alerts(self.faults())),
             activity=self._activity(),
             balance=self._balance,
             limit_left=budget.left() if budget.has_limit else None,

@@ -18,7 +18,6 @@ from charger_agent.staff import (
     site_socket,
 )
 from ledger_core import InputError
-from tangleway.alerts.alert import published
 from tangleway.alerts.local_reports import CAR, LocalReport, read_local_report, report_file
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.model import Model
@@ -111,7 +110,6 @@ def _read_seller(journal: Path, name: str, *, is_host: bool) -> LocalReport:
     is_awaited = any(each.about in WAITED_FOR for each in alerts)
     return replace(
         read_local_report(report_file(journal.parent, name)),
-        runner_faults=published(alerts),
         runner_alerts=alerts,
         has_stopped=is_host and is_closed(runner_socket(socket)),
         is_waiting=is_host and is_awaited and is_closed(socket),

@@ -35,10 +35,9 @@ class DayColumn(NamedTuple):
 
 
 def present_column(view: SiteView) -> DayColumn:
-    """Return the live values. Sites up to 0.4.0 report only the limit of their outlets."""
-    limit_w = (view.capacity_w or None) if view.limit_w is None else view.limit_w
+    """Return the live values."""
     now = DayColumn(
-        view.power_w, view.building_w or 0, limit_w, view.limit_source, view.kwh_price or 0
+        view.power_w, view.building_w or 0, view.limit_w, view.limit_source, view.kwh_price or 0
     )
     return now._replace(export_w=max(0, -now.total_w))
 

@@ -107,7 +107,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     fault_reasons: dict[str, str] = {}
     """Descriptions of faults that a person must repair, by the name of the device."""
     open_alerts: tuple[Alert, ...] = ()
-    """The same with their kinds, and its warnings; empty for a seller up to 0.10.0."""
+    """The same with their kinds, and its warnings; empty in recordings up to 0.10.0."""
     services: tuple[str, ...] = ()
     """Services that the agent sells."""
     passages: int = 0
@@ -431,7 +431,7 @@ def _two_numbers(value: object) -> tuple[int, int]:
 
 
 def _parse_faults(value: object) -> dict[str, str]:
-    """Return faults by device; older agents may send a list."""
+    """Return faults by device; old recordings may have a list."""
     faults = dict(enumerate(value, 1)) if isinstance(value, list) else _as_mapping(value)
     return {
         plain(name, NAME_LENGTH_MAX): plain(fault, LINE_LENGTH_MAX)

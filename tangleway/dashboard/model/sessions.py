@@ -140,7 +140,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
     dialogue: str
     """Id of the dialogue between buyer and seller."""
     receipt: str = ""
-    """The number of its receipt; agents of earlier releases do not report it."""
+    """The number of its receipt; empty in old recordings."""
     service: str = ""
     """The service, one of `Service`."""
     buyer: str = ""
@@ -199,7 +199,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
     forgotten: int = 0
     """Number of deleted messages."""
     opened_us: int = 0
-    """When the session began, by the viewer's clock. For agents up to 0.9.0, which do not say so,
+    """When the session began, by the viewer's clock. In recordings up to 0.9.0, which lack that,
     when the viewer first received telemetry about it. [µs]"""
     since_us: int = 0
     """When the viewer received the session's current state. [µs]"""

@@ -75,8 +75,6 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     """Whether the station only asks if the id can pay; it buys when the station has started."""
     has_started: bool = False
     """Whether the station has a cable for this id; unless it only asks, that is in `outlets`."""
-    other_cables_s: tuple[int, ...] = ()
-    """Without effect; sites of earlier releases send it."""
 
     def on_kiosk_clock(self, now_us: int) -> Self:
         """Return this message with `sent_us` by the kiosk's clock, which shows `now_us`."""

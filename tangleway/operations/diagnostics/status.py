@@ -62,7 +62,7 @@ def status_lines(seller: TracedSeller, view: SiteView | None) -> Iterator[str]:
 
     report = read_local_report(report_file(seller.journal.parent, seller.name))
     runner = runner_alerts(site_socket(seller.journal, seller.name))
-    alerts = unique([*without_gates(runner), *report.open_alerts])
+    alerts = unique([*without_gates(runner), *report.alerts])
     if view is not None:
         alerts = [each.as_alert() for each in view.alerts + view.warnings]
     for each in alerts:

@@ -71,7 +71,7 @@ async def refund_bank_payment(
         ) from error
 
     report = msgspec.json.decode(answer, type=KioskReport)
-    if report.exit_code:  # A kiosk of an earlier release sends none.
+    if report.exit_code:
         if report.exit_code in _ERRORS:
             raise _ERRORS[report.exit_code](report.error)
         if saved := await _leave_on_ledger(refunds, sessions, typed, documents=documents):

@@ -5,15 +5,11 @@ from collections.abc import Iterable
 
 from tangleway.alerts.alert import Alert
 from tangleway.alerts.catalogue import impersonal
-from tangleway.alerts.problem import GENERAL
 from tangleway.runtime.traces.files import TraceKind
 from tangleway.runtime.traces.recorder import DeviceTrace
 
 ALERTS = "alerts"
 """The name of that trace."""
-
-PERSONAL_PARTS = {"members": "members-invalid", "shortfall": "shortfall", "site": "site-closed"}
-"""The kinds of the alerts in which programs up to 0.10.0 name people, by a word of their part."""
 
 
 class AlertTracer:
@@ -36,9 +32,7 @@ class AlertTracer:
 
 def impersonal_text(alert: Alert) -> str:
     """Return an alert's problem without members' names, and without what staff have typed."""
-    if (kind := alert.kind) == GENERAL:
-        kind = next((PERSONAL_PARTS[it] for it in alert.about.split() if it in PERSONAL_PARTS), "")
-    return impersonal(kind) or alert.problem
+    return impersonal(alert.kind) or alert.problem
 
 
 def _sentence(about: str, text: str) -> str:

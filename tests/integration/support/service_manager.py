@@ -12,7 +12,7 @@ import pytest
 
 from charger_agent.staff import site_socket
 from tangleway.runtime import PeerUnreachableError, ask_agent
-from tangleway.runtime.runner_link import runner_socket
+from tangleway.runtime.runner_link import ASK_FOR_REPORT, runner_socket
 from tests.integration.support.whole_site import wait_for
 from tests.support.project import ROOT
 
@@ -82,4 +82,4 @@ def ask_in_vain(site, *, within_s):
     path = runner_socket(site_socket(site / "data/journal.db", site.name))
     assert path.exists()
     with pytest.raises(PeerUnreachableError):
-        ask_agent(path, b"alerts", within_s=within_s)
+        ask_agent(path, ASK_FOR_REPORT, within_s=within_s)

@@ -210,7 +210,7 @@ async def test_malformed_command_is_refused_and_not_recorded(site: Site, questio
     assert not await site.journal.notes("order/")
 
 
-async def test_kiosk_of_a_refund_is_not_stored_so_that_0_11_0_can_read_the_command() -> None:
+async def test_kiosk_of_a_refund_is_not_stored_with_the_command() -> None:
     journal = MemoryJournal()
     await Site(journal).order(Verb.REFUND, who="3f9a12c4", reason="stuck", kiosk="kiosk.sock")
     (stored,) = (await journal.notes(ORDER_NOTE)).values()

@@ -73,7 +73,7 @@ class KioskAnswer(Enum):
     IS_IN_USE = auto()
     """The id pays for a charge at this station already. If a card was held up, that stops."""
     NOTED = auto()
-    """The id was shown for a link. Kiosks of earlier releases answer so when they buy, too."""
+    """The id was shown for a link."""
     REFUSED = auto()
     NOT_NOW = auto()
 

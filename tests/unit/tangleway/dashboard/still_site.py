@@ -13,7 +13,7 @@ from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 
 class StillSite(SiteLink):
-    """Without a history, it answers as a site of 0.4.0 does."""
+    """Without a history, it refuses that command."""
 
     def __init__(self, view, history):
         super().__init__(view.name)

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 from textual import events
 
-from parking_agent.gate_view import GateView, UnmatchedPayment
+from parking_agent.gate_view import UnmatchedPayment
 from tangleway.dashboard.drawing.day_chart import HOUR_US, DayCounts, day_chart
 from tangleway.dashboard.drawing.signs import ASCII
 from tangleway.dashboard.model import new_model
@@ -89,10 +89,6 @@ async def test_staff_command_is_logged_once_and_only_when_it_has_an_outcome():
     assert [(each.at_us, each.text) for each in model.log.lines] == [
         (done.at_us, "eva: open exit (no battery): exit opens for one car: bay-20 is free")
     ]
-
-
-def test_barrier_names_in_an_earlier_releases_format_are_listed_as_lanes():
-    assert [each.name for each in GateView(barriers=("entry", "exit")).lanes] == ["entry", "exit"]
 
 
 @pytest.mark.parametrize(("noon_s", "hours"), [(1_806_228_000, 23), (1_824_980_400, 25)])

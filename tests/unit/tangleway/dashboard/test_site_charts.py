@@ -1,18 +1,15 @@
 """A site's charts hide no extreme, and fit the time of which there is data."""
 
 import pytest
-from msgspec.structs import replace
 
-from charger_agent.staff import MINUTE_US, QUARTER_US, SiteHistory, SiteMinute, SiteView
+from charger_agent.staff import MINUTE_US, SiteHistory, SiteMinute, SiteView
 from charger_agent.staff.messages import SiteQuarter
 from tangleway.dashboard.drawing.signs import ASCII
 from tangleway.dashboard.drawing.site_charts import AXIS, power_chart, price_chart
 from tangleway.dashboard.drawing.site_day import SiteDay
 from tangleway.dashboard.drawing.site_figures import power_title, today_lines
-from tangleway.dashboard.model import new_model
 from tests.support.dashboard.page_text import text
 from tests.unit.tangleway.dashboard.evening_site import at_hour
-from tests.unit.tangleway.dashboard.still_site import StillSite
 
 NOW_US = at_hour(13) + 7 * MINUTE_US
 
@@ -112,14 +109,3 @@ def test_chart_time_span_grows_with_the_data_from_15_minutes_to_a_day(known, sho
     day = SiteDay(*by_minutes([11_000] * known), columns=60)
 
     assert day.past * day.step_us == shown * MINUTE_US
-
-
-async def test_shown_peak_power_is_the_highest_seen_if_an_older_site_reports_no_peak():
-    view, history = by_quarters()
-    site, peaks_w = StillSite(view, history), []
-    for step, power_w in enumerate((69_000, 27_000, 59_000)):
-        site.facts["show"] = replace(view, as_of_us=NOW_US + step * QUARTER_US, power_w=power_w)
-        await site.refresh()
-        peaks_w.append(site.view(new_model(NOW_US)).peak_w)
-
-    assert peaks_w == [69_000] * 3

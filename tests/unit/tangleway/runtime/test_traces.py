@@ -14,6 +14,7 @@ from parking_agent.closures import closure_alert, closure_of
 from parking_agent.operator_commands import SiteStanding
 from tangleway.alerts.alert import alert_of, quoted_alerts
 from tangleway.alerts.catalogue import KINDS
+from tangleway.alerts.kinds.kiosk import MEMBERS_INVALID
 from tangleway.runtime import DriverSilentError
 from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.settings import AgentSettings
@@ -209,10 +210,9 @@ async def test_alert_start_and_end_are_traced_without_members_names(tmp_path):
     alerts = AlertTracer(site.traces.device("alerts"))
 
     alerts.update(quoted_alerts({"disk": "only 300 MB are left"}))
-    alerts.update(
-        quoted_alerts({"disk": "only 290 MB are left", "members": "row 2 (Ada Byron): no badge"})
-    )
-    alerts.update(quoted_alerts({"members": "row 2 (Ada Byron): no badge"}))
+    members = alert_of(MEMBERS_INVALID.quoting("row 2 (Ada Byron): no badge"), about="members")
+    alerts.update([*quoted_alerts({"disk": "only 290 MB are left"}), members])
+    alerts.update([members])
 
     assert [(each.kind, each.text[:20]) for each in await site.traces.latest("alerts")][1:] == [
         ("alert", "disk: only 300 MB ar"),

@@ -67,7 +67,9 @@ def test_status_file_tracks_the_balance_until_the_agent_stops(car, tmp_path, mon
         car.balance = tokens * TOKEN
         car.wait(seconds)
         report = read_local_report(report_file(tmp_path, CAR))
-        seen.append((report.balance / TOKEN, [*report.faults], report.has_stopped))
+        seen.append(
+            (report.balance / TOKEN, [it.about for it in report.alerts], report.has_stopped)
+        )
     running.result()
     assert seen == [(100, [], False), (10, [], False), (9, ["card"], True)]
     assert report.limit_left == 30 * TOKEN
