@@ -3,9 +3,6 @@
 from ledger_core.errors import BatchError
 from ledger_core.units import US_PER_S
 
-MICROSECONDS = US_PER_S
-"""The old name of `ledger_core.units.US_PER_S`."""
-
 BATCH_MAX = 4_096
 """The largest number of records that are applied together: the sum of their amounts cannot overflow
 an int64, and a batch takes only milliseconds, so that other requests do not wait noticeably."""

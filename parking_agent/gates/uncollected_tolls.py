@@ -42,10 +42,7 @@ class UncollectedTolls:
 
     @classmethod
     async def load(cls, journal: Journal) -> Self:
-        if hasattr(journal, "debtors_sales"):
-            entries = await journal.debtors_sales() + await journal.open_dialogues()
-        else:  # a journal written for the first release
-            entries = await journal.sessions()
+        entries = await journal.debtors_sales() + await journal.open_dialogues()
         return cls(
             {entry.dialogue: entry for entry in entries}.values(),
             repaid=await _notes_by_dialogue(journal, REPAID_NOTE),

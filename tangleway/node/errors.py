@@ -14,7 +14,6 @@
     ├── NotFinalError          no quorum has signed a checkpoint with the record (yet)
     ├── NodeSilentError        no answer in time; the message describes the connection
     │   └── NodeOverloadedError   the node answers only that it is busy
-    │       └── BusyRefusalError  the same, also for programs that catch it as a refusal
     ├── OldCopyError           the node has lost accepted records: it runs on an old copy
     ├── NodeClosedError        this client was closed before the answer arrived
     ├── PortInUseError         another program uses the port
@@ -53,7 +52,6 @@ from tangleway.settings import EndpointError, PortInUseError
 
 __all__ = [
     "BeginningPrunedError",
-    "BusyRefusalError",
     "CheckpointDamagedError",
     "CheckpointMismatchError",
     "DataInUseError",
@@ -157,19 +155,6 @@ class RequestRefusedError(RefusedError):
     def __init__(self, name: str, message: str) -> None:
         super().__init__(message)
         self.name = name
-
-
-class BusyRefusalError(NodeOverloadedError, RequestRefusedError):
-    """A `NodeOverloadedError` that can be caught as a refusal, as in earlier versions.
-
-    Args:
-        message: The problem and the remedy, one sentence.
-        retry_after_s: When to try again. [s]
-    """
-
-    def __init__(self, message: str, *, retry_after_s: float | None = None) -> None:
-        RequestRefusedError.__init__(self, "TOO_MANY_QUESTIONS", message)
-        self.retry_after_s = retry_after_s
 
 
 class BeginningPrunedError(RefusedError):

@@ -27,13 +27,13 @@ from ledger_core import (
     settle,
     transfer,
 )
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 
 NETWORK = 7
 SUPPLY = 10_000
 """So little that overdrafts and exact fits are common. [base units]"""
 
-START_US = 1_000_000 * MICROSECONDS
+START_US = 1_000_000 * US_PER_S
 
 PAIRS = [KeyPair.from_seed(bytes([number]) * 32) for number in range(1, 8)]
 """The first one has the supply; the others have no account until they are paid."""
@@ -122,10 +122,10 @@ FLAWS: list[Callable[[Records], Records]] = [
 TIMES = [
     (0, 100),
     (0, 3),
-    (-2 * MICROSECONDS, 2),
-    (-2 * MICROSECONDS + 1, 2),
-    (60 * MICROSECONDS, 1),
-    (60 * MICROSECONDS + 1, 1),
+    (-2 * US_PER_S, 2),
+    (-2 * US_PER_S + 1, 2),
+    (60 * US_PER_S, 1),
+    (60 * US_PER_S + 1, 1),
     (0, 0),
     (-START_US // 2, 2**32 - 1),
     ((1 << 64) - 1 - START_US * 2, 2**32 - 1),

@@ -34,11 +34,11 @@ from ledger_core import (
     settle,
     transfer,
 )
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tests.support.ledger.signing import signed
 
 SUPPLY = 1_000
-START_US = 1_800_000_000 * MICROSECONDS
+START_US = 1_800_000_000 * US_PER_S
 VALID_S = 86_400
 """Records do not expire here; holds do, after `HOLD_S`."""
 
@@ -129,7 +129,7 @@ class LedgerMachine(RuleBasedStateMachine):
             return multiple()
         self.spend(payer, amount)
         self.balances.setdefault(payee, 0)
-        ends_us = int(record["issued_at"]) + HOLD_S * MICROSECONDS
+        ends_us = int(record["issued_at"]) + HOLD_S * US_PER_S
         made = Held(record_ids(record)[0].tobytes(), payer, payee, amount, ends_us)
         self.held.append(made)
         return made
@@ -174,7 +174,7 @@ class LedgerMachine(RuleBasedStateMachine):
     @rule(seconds=st.sampled_from([1, HOLD_S - 1, HOLD_S]))
     def time_passes(self, seconds: int) -> None:
         """Holds end by themselves."""
-        self.at_us += seconds * MICROSECONDS
+        self.at_us += seconds * US_PER_S
 
     @invariant()
     def the_model_agrees(self) -> None:

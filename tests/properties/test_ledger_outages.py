@@ -13,7 +13,7 @@ from shutil import copytree, rmtree
 import pytest
 
 from ledger_core import SIGNATURES_MAX, KeyPair, Note, Records, Verdict, cosign, hold, settle
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.cosigning import OldCopyGuard
 from tangleway.node.server import Node
 from tangleway.node.server.service_gate import SELLERS_FIRST_US
@@ -65,7 +65,7 @@ class Town:
                 await self.repeat_old(street)
                 self.gather_checkpoint(street)
             await self.put_disk_back()
-            self.clock.now_us += self.chance.randint(61, 6_000) * MICROSECONDS
+            self.clock.now_us += self.chance.randint(61, 6_000) * US_PER_S
 
     def hold(self) -> Records:
         """Put money on hold for a seller, for minutes or hours."""
@@ -99,7 +99,7 @@ class Town:
         came = self.chance.sample(holds, len(holds))
         answers: list[Verdict] = []
         for number, one in enumerate(came):
-            ends_us = int(one["issued_at"]) + int(one["valid_for"]) * MICROSECONDS
+            ends_us = int(one["issued_at"]) + int(one["valid_for"]) * US_PER_S
             voucher = signed(
                 settle,
                 ANN,
@@ -148,7 +148,7 @@ class Town:
 
     def signed_now(self, street: Street) -> list[Note]:
         """Return the latest checkpoint with the signature of each validator."""
-        note, at_s = street.notary.latest.note, self.clock.now_us // MICROSECONDS
+        note, at_s = street.notary.latest.note, self.clock.now_us // US_PER_S
         return [
             Note(note.text, (cosign(pair, name, note, at_s=at_s),))
             for name, pair in OPERATORS.items()
@@ -158,7 +158,7 @@ class Town:
         """Start on a copy, to which a stranger shows its own last checkpoint."""
         copy = self.path.with_name("copy")
         copytree(self.path, copy)
-        self.clock.now_us += 2 * MICROSECONDS
+        self.clock.now_us += 2 * US_PER_S
         async with small_street(copy, POLICY, clock=self.clock, window=WINDOW) as street:
             guard = OldCopyGuard(
                 POLICY, street.notary.sizes_since_start, clock=self.clock, on_confirmed=lambda: None

@@ -17,7 +17,7 @@ from ledger_core import (
     record_ids,
 )
 from ledger_core.engines.numpy_judging import NumpyJudging
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from ledger_core.validator import Judging
 from tests.properties.ledger_author import GENESIS, PRELUDE, START_US, STEPS, Author, Step, as_batch
 from tests.properties.memory_archive import MemoryArchive
@@ -97,7 +97,7 @@ def test_all_ledger_implementations_produce_identical_snapshot_bytes(
     history, at = History(closed_holds=1_000), START_US
     history.submit(PRELUDE, at)
     for seconds, steps in batches:
-        at += seconds * MICROSECONDS
+        at += seconds * US_PER_S
         history.submit(steps, at)
     for judging in (NumpyJudging(), compiled_kernels()):
         ledger = batched(history.submitted, sorted(cuts), judging)
@@ -125,7 +125,7 @@ def test_ledger_restored_from_a_snapshot_gives_the_same_results_as_the_original(
     history, at = History(closed_holds), START_US
     history.submit(PRELUDE, at)
     for seconds, steps in before:
-        at += seconds * MICROSECONDS
+        at += seconds * US_PER_S
         history.submit(steps, at)
     snapshot = Snapshot.parse(history.snapshot().encode())
     archive = history.archive if has_archive else None
@@ -138,7 +138,7 @@ def test_ledger_restored_from_a_snapshot_gives_the_same_results_as_the_original(
         for judging in (NumpyJudging(), compiled_kernels())
     ]
     for seconds, steps in after:
-        at += seconds * MICROSECONDS
+        at += seconds * US_PER_S
         count = len(history.submitted)
         verdicts = history.submit(steps, at)
         records = [record for record, _ in history.submitted[count:]]

@@ -18,7 +18,7 @@ from ledger_core import (
     verify_batch,
 )
 from ledger_core.engines.numpy_judging import NumpyJudging
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tests.properties.ledger_author import (
     GENESIS,
     PRELUDE,
@@ -155,5 +155,5 @@ def check_same(
     if funded:
         twins.apply(PRELUDE, at, verified=verified)
     for seconds, steps in batches:
-        at += seconds * MICROSECONDS
+        at += seconds * US_PER_S
         twins.apply(steps, at, verified=verified)

@@ -44,7 +44,6 @@ async def charge_by_id(at, readers, facts):
     live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
     facts["sale"] = live.sale.number
     await live.is_charging.wait()
-    live.is_proved.set()
     return live
 
 

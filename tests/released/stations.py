@@ -111,7 +111,6 @@ class Forecourt:
         """Begin a visitor's charge, and return it."""
         live = await at.kiosk.begin(number, card, await at.kiosk.quote("mill", "left"))
         await until(self.town, lambda: self.left.plug.transaction)
-        live.is_proved.set()
         return live
 
     def saved_stations(self):

@@ -49,8 +49,7 @@ class CheckStatus(StrEnum):
     """The checked part will not work until the user has changed something."""
 
 
-DISTRIBUTIONS = ("tangleway", "tangleway-light")
-"""Names of the packages that install this program."""
+DISTRIBUTION = "tangleway"
 
 
 class MachineFinding(msgspec.Struct, frozen=True):
@@ -70,14 +69,13 @@ def check_versions() -> MachineFinding:
     """Check that all libraries are installed, and that sockets can be encrypted."""
     import zmq
 
-    own = next(name for name in DISTRIBUTIONS if _is_installed(name))
-    needed = metadata.requires(own) or []
+    needed = metadata.requires(DISTRIBUTION) or []
     names = [re.split(r"[^\w.-]", each)[0] for each in needed if "extra ==" not in each]
     missing = [name for name in names if not _is_installed(name)]
     if missing:
         return MachineFinding(
             f"missing packages: {', '.join(missing)}",
-            f"install {own} again, with `make setup` or pip",
+            f"install {DISTRIBUTION} again, with `make setup` or pip",
             CheckStatus.FAILED,
         )
     if not zmq.has("curve"):
@@ -86,7 +84,7 @@ def check_versions() -> MachineFinding:
             "install pyzmq from PyPI, whose libzmq has it",
             CheckStatus.FAILED,
         )
-    text = f"{own} {metadata.version(own)}, Python {platform.python_version()},"
+    text = f"{DISTRIBUTION} {metadata.version(DISTRIBUTION)}, Python {platform.python_version()},"
     system = f"{platform.system()} {platform.release()} on {platform.machine()}"
     return MachineFinding(f"{text} libzmq {zmq.zmq_version()}, {system}")
 

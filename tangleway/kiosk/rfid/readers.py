@@ -110,9 +110,6 @@ class CardReaders:
         if not await self._ids.free(id_hashes[0]):
             raise RefusedError("the card that was read there is linked to no prepaid card")
 
-    async def aclose(self) -> None:
-        """Do nothing: there are no background tasks. Programs of earlier releases call this."""
-
     def _record_reading(self, presented: PresentedId, id_hash: str) -> None:
         now_us = self._kiosk.now_us()
         self._readings[id_hash] = _Reading(presented.read_us, presented.seller, presented.station)

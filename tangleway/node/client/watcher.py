@@ -20,7 +20,6 @@ from tangleway.node.client.pending import RETRY_AFTER_S
 from tangleway.node.client.replies import Account, Finality, LostEvents, NodeInfo
 from tangleway.node.client.subscription import ReadBody, Subscription
 from tangleway.node.errors import (
-    BusyRefusalError,
     ForgedRecordError,
     NodeClosedError,
     NodeOverloadedError,
@@ -97,10 +96,6 @@ class Watcher:
         self._has_timed_out = False
         self.silence_advice = ""
         """A further sentence for the error if the node has never answered."""
-        self.busy_is_refusal = True
-        """Whether the error for a busy node can also be caught as a `RequestRefusedError`, as in
-        earlier versions. Agents must not confuse the two: to them, a refusal says what is on the
-        ledger."""
 
     @property
     def trouble(self) -> str:
@@ -351,8 +346,7 @@ class Watcher:
         return reply, further
 
     def _busy_error(self) -> NodeOverloadedError:
-        kind = BusyRefusalError if self.busy_is_refusal else NodeOverloadedError
-        return kind(
+        return NodeOverloadedError(
             f"The node at {self._endpoint} is too busy to answer: try again later.",
             retry_after_s=RETRY_AFTER_S,
         )

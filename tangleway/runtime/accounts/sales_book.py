@@ -87,9 +87,6 @@ class SalesBook:
 
     async def load(self) -> None:
         """Load the sales and refunds since Monday, as far as they are in today's network."""
-        # Journals written for the first release do not have it.
-        if not hasattr(self._journal, "sales"):
-            return
         _, monday_us = self._day_and_week_starts_us()
         accounts = SellerAccounts.of(await self._journal.notes(*ACCOUNT_NOTES))
         entries = {

@@ -141,20 +141,3 @@ class BackwardLedger(Protocol):
 
         If the node has deleted some of them, this may raise a `RefusedError`.
         """
-
-
-@runtime_checkable
-class BusyLedger(Protocol):
-    """A ledger connection that may report a busy node as a refusal, as in earlier versions."""
-
-    busy_is_refusal: bool
-    """Whether it does that."""
-
-
-def wait_when_busy(ledger: LedgerPort) -> None:
-    """Let a ledger connection report a busy node like one that is offline.
-
-    Agents take a refusal for an answer: the record is not there, or was deleted.
-    """
-    if isinstance(ledger, BusyLedger):
-        ledger.busy_is_refusal = False

@@ -52,9 +52,6 @@ only offered places where a car is present, unless it names a place. The reason:
 send requests for some minutes. It could reserve an empty place, and then pay for the next car that
 comes there. [real s]"""
 
-REPLUG_S = 180
-"""How long after a cable was pulled the next one counts as the same driver's. [real s]"""
-
 OCCUPANCY_NOTE = "seen/"
 """Prefix of the journal key for a place's record. The place's name follows it."""
 
@@ -126,7 +123,6 @@ class PlaceAccess:
         self._unsaved: set[str] = set()
         self._detected_at_s: dict[str, float] = {}
         """When each place's latest car came, on the clock of `physics_s`; not saved. [real s]"""
-        self._replugs_until_s: dict[str, float] = {}  # See `note_pulled_in_vain`.
         self._absent_buyers: dict[bytes, _AbsentBuyer] = {}
 
     # A sale: a car comes, its buyer is offered a place, starts there, and is served.
@@ -369,9 +365,7 @@ class PlaceAccess:
     def was_kept_in_vain(self, name: str) -> bool:
         """Return whether a buyer has kept a place from its car, and has got nothing."""
         car = self._cars.get(name)
-        until_s = self._replugs_until_s.get(name)
-        is_replugging = until_s is not None and physics_s(self._clock) < until_s
-        return is_replugging or (car is not None and car.was_kept_in_vain)
+        return car is not None and car.was_kept_in_vain
 
     def yields(self, place: ServicePlace) -> bool:
         """Return whether a place is open to any buyer, although it is reserved.
@@ -423,10 +417,6 @@ class PlaceAccess:
             and self._detected_at_s.get(place.name, -math.inf) >= awaited_from_s
         ]
         return late if len(late) == 1 else []
-
-    def note_pulled_in_vain(self, name: str) -> None:
-        """Let a cable that comes back soon count as kept in vain; for earlier programs."""
-        self._replugs_until_s[name] = physics_s(self._clock) + REPLUG_S
 
 
 # --- the record of a car; outlets and bays have the same, but a bay has no register of energy

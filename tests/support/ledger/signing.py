@@ -5,9 +5,9 @@ from functools import cache
 from inspect import signature
 
 from ledger_core import ZERO, KeyPair, Records
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 
-START_US = 1_800_000_000 * MICROSECONDS
+START_US = 1_800_000_000 * US_PER_S
 
 USUAL = {
     "network": 7,

@@ -27,14 +27,14 @@ from ledger_core import (
     transfer,
 )
 from ledger_core.engines.numpy_judging import NumpyJudging
-from ledger_core.limits import MICROSECONDS
 from ledger_core.state import Archive
+from ledger_core.units import US_PER_S
 from ledger_core.validator import Judging
 from tests.support.ledger.signing import START_US, signed
 
 NETWORK = 7
 SUPPLY = 1_000
-NOW_US = START_US + 20 * MICROSECONDS
+NOW_US = START_US + 20 * US_PER_S
 """When the records under test come: the short hold and the short transfer are over by then."""
 
 NETWORK_PAIR = KeyPair.from_seed(bytes([9]) * 32)

@@ -31,7 +31,7 @@ from ledger_core import (
     transfer,
     validator_key,
 )
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.cosigning import CheckpointRole, CheckpointStore, Tree
 from tangleway.node.log import LocalLog, LogEntry
 from tangleway.node.snapshots import SnapshotFolder
@@ -127,7 +127,7 @@ class Town:
         for entry in self.entries:
             tree.append(record_ids(parse_records(entry.records)))
         note = sign_checkpoint(NODE_PAIR, Checkpoint(POLICY.log.name, tree.size, tree.root()))
-        at_s = self.now_us // MICROSECONDS
+        at_s = self.now_us // US_PER_S
         return note.signed_by(*(cosign(VALIDATORS[name], name, note, at_s=at_s) for name in names))
 
     def settle(self, hold_id: bytes) -> Records:
@@ -159,7 +159,7 @@ def lived(rounds: int = 1) -> Town:
         one, two, three = (id_of(record) for record in holds)
         town.batch([town.settle(one)])
         town.batch([town.close(release, CLEO, two), *town.pay(2)])
-        town.now_us += (HOLD_S + 1) * MICROSECONDS
+        town.now_us += (HOLD_S + 1) * US_PER_S
         town.batch([town.close(reclaim, BEN, three)])
     return town
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from ledger_core import KeyPair, Records, Verdict, transfer
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node import Answer, NodeInfo, Transaction
 from tests.support.ledger import signing
 from tests.support.town import memory_ledger
@@ -22,7 +22,7 @@ NETWORK, NUMBER = "commute", memory_ledger.NETWORK
 class Clock:
     """A clock that moves when somebody sleeps."""
 
-    at_us: int = 1_800_000_000 * MICROSECONDS
+    at_us: int = 1_800_000_000 * US_PER_S
     slept: list[float] = field(default_factory=list)
 
     def now_us(self) -> int:
@@ -30,7 +30,7 @@ class Clock:
 
     async def sleep(self, seconds: float) -> None:
         self.slept.append(seconds)
-        self.at_us += int(seconds * MICROSECONDS)
+        self.at_us += int(seconds * US_PER_S)
 
 
 @dataclass

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from ledger_core import CLOCK_SKEW_MAX_US, RECORD, SUPPLY_MAX, Kind, Records, Verdict
-from ledger_core.limits import MICROSECONDS
 from ledger_core.rules import RULES
+from ledger_core.units import US_PER_S
 from tests.support.ledger.world import (
     BALANCE,
     GENESIS,
@@ -80,7 +80,7 @@ ROWS: list[tuple[Verdict, str, Records]] = [
     (
         Verdict.ACCEPTED,
         "at the last moment",
-        replace(PAY, issued_at=NOW_US - 5 * MICROSECONDS + 1, valid_for=5).transfer(),
+        replace(PAY, issued_at=NOW_US - 5 * US_PER_S + 1, valid_for=5).transfer(),
     ),
     (Verdict.ALREADY_ACCEPTED, "expired since", HISTORY["payment"]),
     (Verdict.ALREADY_ACCEPTED, "sequence used by it", HISTORY["open"]),
@@ -116,7 +116,7 @@ ROWS: list[tuple[Verdict, str, Records]] = [
     (
         Verdict.EXPIRED,
         "just now",
-        replace(PAY, issued_at=NOW_US - 5 * MICROSECONDS, valid_for=5).transfer(),
+        replace(PAY, issued_at=NOW_US - 5 * US_PER_S, valid_for=5).transfer(),
     ),
     (Verdict.EXPIRED, "long ago", replace(PAY, issued_at=0, valid_for=1).transfer()),
     (Verdict.BAD_SIGNATURE, "bit of R", forged(PAY.transfer(), 3)),

@@ -7,7 +7,7 @@ import numpy.typing as npt
 import pytest
 
 from ledger_core import Bytes, KeyPair, Verdict
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tests.support.ledger.world import (
     BALANCE,
     GENESIS_ID,
@@ -357,7 +357,7 @@ def test_duplicate_outside_the_recent_window_is_detected_through_the_archive(
     assert subject.apply([first, unknown], START_US) == [A, Verdict.UNKNOWN_PARENT]
     later = OfferConditions(sequence=1, parents=(id_of(first), bytes([1]) * 32)).data()
     assert subject.apply([later], START_US) == [Verdict.UNKNOWN_PARENT]
-    late = START_US + 5 * MICROSECONDS
+    late = START_US + 5 * US_PER_S
     assert subject.apply([first], late) == [Verdict.ALREADY_ACCEPTED]
     assert subject.view.position(id_of(first)) == 1
     assert subject.view.position(bytes(32)) is None

@@ -5,11 +5,11 @@ from collections.abc import Iterator
 import numpy as np
 
 from ledger_core import RECORD, KeyPair, Kind, Records, genesis, record_ids
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 
 PAIRS = [KeyPair.from_seed(number.to_bytes(32, "big")) for number in range(1, 101)]
 KEYS = np.stack([np.frombuffer(pair.public_key, np.uint8) for pair in PAIRS])
-AT_US = 1_000 * MICROSECONDS
+AT_US = 1_000 * US_PER_S
 ORIGIN = genesis(PAIRS[0], network=1, target=PAIRS[0].public_key, amount=10**12, issued_at=AT_US)
 
 

@@ -120,46 +120,6 @@ async def test_sellers_see_a_fresh_account_per_trip_and_the_remainder_is_returne
     await check_all_is_back(town)
 
 
-FIRST_JOURNAL = frozenset(
-    [
-        "boot_number",
-        "save",
-        "open_dialogues",
-        "sessions",
-        "session",
-        "messages",
-        "chunks",
-        "vouchers",
-        "note",
-        "notes",
-        "forget",
-        "close",
-    ]
-)
-"""What journals of the first release offer, and those that programs have written since."""
-
-
-class FirstJournal:
-    """A journal that knows nothing of later ones."""
-
-    def __init__(self) -> None:
-        self._kept = MemoryJournal()
-
-    def __getattr__(self, name: str) -> object:
-        if name not in FIRST_JOURNAL:
-            raise AttributeError(name)
-        return getattr(self._kept, name)
-
-
-async def test_per_trip_accounts_work_with_a_custom_journal_written_for_the_first_release(
-    town: Town,
-) -> None:
-    """Programs that bring their own journal keep working."""
-    town.journals["anna"] = FirstJournal()
-    await town.play(run(town), limit_s=1_800)
-    await check_all_is_back(town)
-
-
 async def test_trip_account_is_never_reused_across_restarts_or_a_lost_journal(town: Town) -> None:
     await town.play(run(town, (CHARGE,)), limit_s=1_800)
     await town.play(run(town, (CHARGE,)), limit_s=1_800)

@@ -20,7 +20,7 @@ from ledger_core import (
     verify_batch,
 )
 from ledger_core.engines import compiled_code
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.audit import inspection
 from tangleway.node.audit.inspection import Inspector, engine_for
 from tangleway.node.audit.snapshots import InspectionStart
@@ -107,7 +107,7 @@ def test_parent_transactions_too_old_for_the_id_cache_are_looked_up_in_the_log()
     town = Town()
     town.batch(town.pay(40))
     old = (town.ids[3], town.ids[4])
-    town.now_us += 100 * MICROSECONDS
+    town.now_us += 100 * US_PER_S
     payment = pay(ANN, BEN, sequence=40, parents=old, issued_at=town.now_us)
     town.batch([payment])
     inspector = Inspector(Shelf(town.entries), window=4)

@@ -19,14 +19,13 @@ from ledger_core import (
     Policy,
     Records,
     RefusedError,
-    UnavailableError,
     Verdict,
     cosign,
     log_key,
     sign_checkpoint,
     validator_key,
 )
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node import (
     Account,
     Answer,
@@ -58,7 +57,7 @@ from tangleway.node.protocol import (
 from tangleway.node.protocol.codec import decode_request
 from tangleway.node.server import AdmissionQueue
 from tangleway.node.settings import LimitSettings
-from tangleway.runtime import SystemClock, Wallet
+from tangleway.runtime import SystemClock
 from tests.support.node.street import (
     ANN,
     BEN,
@@ -162,7 +161,7 @@ async def test_hold_query_shows_a_hold_as_unknown_then_open_then_closed(tmp_path
         payer=ANN.public_key,
         payee=BEN.public_key,
         amount=9,
-        ends_at=START_US + 600 * MICROSECONDS,
+        ends_at=START_US + 600 * US_PER_S,
         digest=bytes(32),
     )
     async with serving(tmp_path) as served, served.client() as client:
@@ -295,7 +294,7 @@ async def test_malformed_messages_on_a_raw_socket_get_an_error_reply(tmp_path: P
 
 @asynccontextmanager
 async def busy_node(refusals: float) -> AsyncIterator[str]:
-    """Run a node of an earlier version that has no time for the first questions."""
+    """Run a node that has no time for the first questions."""
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
     socket = server_socket(context, zmq.ROUTER, key_pair=NODE_PAIR)
     endpoint = bind(socket, "tcp://127.0.0.1:*")
@@ -330,21 +329,16 @@ async def test_a_busy_node_is_asked_again() -> None:
 
 @pytest.mark.heavy
 async def test_permanently_busy_node_raises_an_unavailable_error() -> None:
-    """Programs that were written when this was a refusal still catch it; agents never do."""
+    """It is no refusal, which would say something about the ledger."""
     async with (
         busy_node(refusals=math.inf) as endpoint,
         LedgerClient(endpoint, node_key=NODE_PAIR.public_key, timeout_s=0.5) as client,
     ):
-        with pytest.raises(RequestRefusedError, match="too busy to answer: try again") as refusal:
+        with pytest.raises(NodeOverloadedError, match="too busy to answer: try again") as error:
             await client.account(ANN.public_key)
-        assert isinstance(refusal.value, UnavailableError)
-        assert (refusal.value.name, refusal.value.exit_code) == ("TOO_MANY_QUESTIONS", 3)
-        assert refusal.value.retry_after_s
-
-        Wallet(ANN, client, clock=SystemClock(), network_number=NETWORK)
-        with pytest.raises(NodeOverloadedError) as absence:
-            await client.account(ANN.public_key)
-        assert not isinstance(absence.value, RefusedError)
+    assert not isinstance(error.value, RefusedError)
+    assert error.value.exit_code == 3
+    assert error.value.retry_after_s
 
 
 class Liar:

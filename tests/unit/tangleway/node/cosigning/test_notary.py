@@ -18,7 +18,7 @@ from ledger_core import (
     record_ids,
     verify_checkpoint,
 )
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.cosigning import notary
 from tangleway.node.cosigning.checkpoint_store import CheckpointRole, CheckpointStore
 from tangleway.node.cosigning.notary import HEARTBEAT_EVERY_S, Notary
@@ -85,7 +85,7 @@ async def test_checkpoint_is_due_after_new_transactions_or_the_heartbeat_interva
     async with open_notary(tmp_path) as bench:
         first = sign(bench.notary)
         assert (first.size, bench.notary.is_due) == (1, False)
-        bench.clock.now_us += int(HEARTBEAT_EVERY_S * MICROSECONDS)
+        bench.clock.now_us += int(HEARTBEAT_EVERY_S * US_PER_S)
         assert bench.notary.is_due
         assert sign(bench.notary) is first
         bench.grow()
@@ -279,7 +279,7 @@ async def test_wrong_node_clock_is_detected_from_two_validators_fresh_signatures
 ) -> None:
     """A single dishonest validator cannot stop the node."""
     async with open_notary(tmp_path) as bench:
-        at_s = bench.clock.now_us // MICROSECONDS - ahead_s
+        at_s = bench.clock.now_us // US_PER_S - ahead_s
         old = sign(bench.notary).note
         bench.notary.add_cosignatures(Note(old.text, (cosign(ANN, "city", old, at_s=at_s),)))
         bench.notary.add_cosignatures(Note(old.text, (cosign(BEN, "auditor", old, at_s=at_s),)))
@@ -301,8 +301,8 @@ async def test_node_trusts_its_clock_once_a_quorum_has_signed_even_if_signatures
     async with open_notary(tmp_path) as bench:
         bench.grow()
         note = sign(bench.notary).note
-        at_s = bench.clock.now_us // MICROSECONDS
-        bench.clock.now_us += 3_600 * MICROSECONDS
+        at_s = bench.clock.now_us // US_PER_S
+        bench.clock.now_us += 3_600 * US_PER_S
         bench.notary.add_cosignatures(Note(note.text, (cosign(ANN, "city", note, at_s=at_s),)))
         assert not bench.notary.check_clock()
         bench.notary.add_cosignatures(Note(note.text, (cosign(BEN, "auditor", note, at_s=at_s),)))
@@ -316,7 +316,7 @@ async def test_signatures_made_before_the_node_started_do_not_prove_its_clock_ri
     """Anybody could replay them."""
     async with open_notary(tmp_path) as bench:
         note = sign(bench.notary).note
-        at_s = bench.clock.now_us // MICROSECONDS - age_s
+        at_s = bench.clock.now_us // US_PER_S - age_s
         for name in ("city", "auditor"):
             line = cosign(NAMES[name], name, note, at_s=at_s)
             bench.notary.add_cosignatures(Note(note.text, (line,)))
@@ -359,6 +359,6 @@ async def test_validator_counts_as_silent_once_it_stops_repeating_its_signature(
         for name in NAMES:
             bench.notary.add_cosignatures(by(name, note))
 
-        bench.clock.now_us += 21 * MICROSECONDS
+        bench.clock.now_us += 21 * US_PER_S
         bench.notary.add_cosignatures(by("city", note))
         assert set(bench.notary.silent_names) == NAMES.keys() - {"city"}

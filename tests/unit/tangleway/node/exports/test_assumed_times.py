@@ -14,7 +14,7 @@ from ledger_core import (
     record_ids,
     transfer,
 )
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.audit import Inspector
 from tangleway.node.exports.assumed_times import with_assumed_times
 from tangleway.node.log import LogEntry, Stored
@@ -78,7 +78,7 @@ def test_reclaim_of_held_money_without_a_recorded_time_is_dated_to_the_holds_exp
         for entry in entries
         if parse_records(entry.records)["kind"].tolist() == [Kind.RECLAIM]
     ]
-    assert reclaimed.at_us == START_US + HOLD_S * MICROSECONDS
+    assert reclaimed.at_us == START_US + HOLD_S * US_PER_S
 
 
 def payment(sequence: int, *, issued_at: int, valid_for: int) -> Records:
@@ -100,7 +100,7 @@ def payment_before(sequence: int) -> Records:
 
 
 def test_payments_with_disjoint_validity_periods_get_separate_batches() -> None:
-    late = START_US + 131 * MICROSECONDS
+    late = START_US + 131 * US_PER_S
     records = [
         payment(0, issued_at=START_US, valid_for=70),
         payment(1, issued_at=late, valid_for=9),

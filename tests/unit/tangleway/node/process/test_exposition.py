@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from ledger_core import Policy, Verdict, log_key, validator_key
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.process.exposition import ValidatorExposition
 from tangleway.node.process.metrics import ValidatorCounts
 from tangleway.node.server import AdmissionQueue
@@ -40,7 +40,7 @@ async def test_node_metrics_report_verdicts_batches_queues_balances_and_lag(tmp_
             clock.now_us += 4_000
             await node.judge_batch()
             node.finish_batch()
-            clock.now_us = START_US + 3 * MICROSECONDS
+            clock.now_us = START_US + 3 * US_PER_S
             metrics = figures(exposition.gather())
     assert waiting["tangleway_queue_cost_records"] == 3
     assert (waiting["tangleway_queue_lanes"], waiting["tangleway_queue_issuers"]) == (2, 2)
@@ -82,7 +82,7 @@ async def test_finality_lag_is_zero_if_all_transactions_are_final(tmp_path: Path
     clock = HandClock()
     async with opened(tmp_path, clock) as state:
         with notary_of(state, tmp_path, clock=clock) as notary:
-            clock.now_us += 60 * MICROSECONDS
+            clock.now_us += 60 * US_PER_S
             metrics = figures(exposition_of(state, notary, clock=clock).gather())
     assert metrics["tangleway_final_lag_records"] == metrics["tangleway_final_lag_seconds"] == 0
     assert metrics["tangleway_checkpoint_age_seconds"] == 60

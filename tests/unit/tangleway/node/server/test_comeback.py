@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from ledger_core import Records, Verdict, hold, reclaim, release, settle
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.protocol import PAYLOAD_SIZE_MAX, PAYLOADS_SIZE_MAX, AccountState, AskAccount
 from tangleway.node.server import Node
 from tangleway.node.server.service_gate import SELLERS_FIRST_US
@@ -29,7 +29,7 @@ from tests.support.node.street import (
     submit,
 )
 
-HOUR_US = 3_600 * MICROSECONDS
+HOUR_US = 3_600 * US_PER_S
 HELD = signed(hold, ANN, target=BEN.public_key, amount=50)
 
 
@@ -41,7 +41,7 @@ def voucher() -> Records:
         hold_id=id_of(HELD),
         amount=40,
         number=1,
-        issued_at=START_US + 300 * MICROSECONDS,
+        issued_at=START_US + 300 * US_PER_S,
     )
 
 
@@ -174,7 +174,7 @@ def held(number: int, *, ends_s: int) -> Records:
 
 def voucher_of(one: Records, *, at_s: int, amount: int = 40) -> Records:
     """Sign what was delivered on a hold until some time."""
-    signed_us = START_US + at_s * MICROSECONDS
+    signed_us = START_US + at_s * US_PER_S
     return signed(
         settle,
         ANN,
@@ -292,7 +292,7 @@ async def test_payer_cannot_block_a_late_voucher_with_an_invalid_one(tmp_path: P
         hold_id=id_of(bens),
         amount=0,
         number=9,
-        issued_at=START_US + 1_500 * MICROSECONDS,
+        issued_at=START_US + 1_500 * US_PER_S,
     )
     async with running(tmp_path, clock=clock) as node:
         node.receive(request([useless], number=7))
@@ -311,7 +311,7 @@ async def test_every_valid_voucher_is_paid_after_a_random_outage(tmp_path: Path)
         holds = [held(number, ends_s=each) for number, each in enumerate(ends_s)]
         async with running(folder, clock=clock) as node:
             await submit(node, holds)
-        clock.now_us += (offline_s + 1) * MICROSECONDS
+        clock.now_us += (offline_s + 1) * US_PER_S
         async with running(folder, clock=clock) as node:
             answers: list[list[Verdict]] = []
             for number in chance.sample(range(12), 12):

@@ -7,7 +7,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from ledger_core import Records, Verdict, hold, settle
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.server import AdmissionQueue, Node
 from tangleway.node.server.service_gate import UnsureClock
 from tests.support.node.street import (
@@ -25,7 +25,7 @@ from tests.support.node.street import (
     submit,
 )
 
-HOUR_US = 3_600 * MICROSECONDS
+HOUR_US = 3_600 * US_PER_S
 
 
 class Word:
@@ -54,7 +54,7 @@ def test_node_without_validators_trusts_its_clock_once_a_payments_timestamp_matc
     """From then on the machine's time counts."""
     word = Word()
     clock = UnsureClock(lambda: word.given, word.give)
-    now_us = START_US + MICROSECONDS
+    now_us = START_US + US_PER_S
     assert clock.time_us(joined([pay(ANN, BEN)]), now_us=now_us) == START_US
     assert word.given
     assert clock.time_us(joined([pay(ANN, BEN)]), now_us=now_us + HOUR_US) == now_us + HOUR_US

@@ -17,7 +17,7 @@ from ledger_core import (
     validator_key,
     verify_cosignature,
 )
-from ledger_core.limits import MICROSECONDS
+from ledger_core.units import US_PER_S
 from tangleway.node.cosigning import CheckpointRole, CheckpointStore
 from tangleway.node.errors import CheckpointMismatchError, DivergedError, LogDamagedError
 from tangleway.node.log import LogEntry
@@ -46,7 +46,7 @@ async def test_validator_cosigns_a_checkpoint_that_matches_its_own_log(tmp_path:
         note = judge.cosign(signed_note(payments(3)))
         assert note is not None
         [signature] = note.signatures_of(KEY)
-        assert verify_cosignature(note, KEY, signature) == START_US // MICROSECONDS
+        assert verify_cosignature(note, KEY, signature) == START_US // US_PER_S
         assert judge.size == 4
 
 
@@ -70,7 +70,7 @@ async def test_validator_restored_from_backup_signs_only_after_enough_other_vali
     others = {"auditor": ANN, "toll": BEN}
     keys = [validator_key(name, pair.public_key) for name, pair in others.items()]
     policy = Policy(log_key("street", NODE_PAIR.public_key), (KEY, *keys), 2)
-    note, now_s = signed_note(payments(1)), START_US // MICROSECONDS
+    note, now_s = signed_note(payments(1)), START_US // US_PER_S
     async with judging(tmp_path, unsure_of=policy) as judge:
         await judge.take([batch(1, payments(1))])
         assert judge.cosign(note) is None
@@ -212,7 +212,7 @@ def test_batch_is_validated_with_earlier_ones_only_if_their_timestamp_gives_equa
     """Expired, early and closing records are validated at their own time."""
     opening = held(0)
     closing_late = signed(reclaim, ANN, hold_id=id_of(opening))
-    late_us = START_US + 600 * MICROSECONDS
+    late_us = START_US + 600 * US_PER_S
     assert judged_at_once(START_US, batch(1, [*payments(1), opening], at_us=START_US + 5))
     assert judged_at_once(START_US, batch(1, payments(1), at_us=late_us - 1))
     assert not judged_at_once(START_US, batch(1, payments(1), at_us=late_us))

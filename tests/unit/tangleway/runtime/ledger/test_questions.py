@@ -6,7 +6,7 @@ import pytest
 
 from ledger_core import RefusedError, UnavailableError
 from tangleway.node import PrunedError
-from tangleway.node.errors import BusyRefusalError, RequestRefusedError
+from tangleway.node.errors import NodeOverloadedError, RequestRefusedError
 from tangleway.runtime import Absent, Forgotten, Found, PaymentFate, find_payment
 from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.ledger import LedgerQuestions, payment_fate, questions
@@ -36,7 +36,7 @@ def failing(error: Exception) -> LedgerQuestions:
 
 @pytest.mark.parametrize(
     "error",
-    [RequestRefusedError("TOO_MANY_QUESTIONS", "ask later"), BusyRefusalError("ask later")],
+    [RequestRefusedError("TOO_MANY_QUESTIONS", "ask later"), NodeOverloadedError("ask later")],
 )
 async def test_busy_node_raises_unavailable_instead_of_refused(error: Exception) -> None:
     ask = failing(error)
