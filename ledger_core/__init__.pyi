@@ -121,7 +121,6 @@ from .proofs.snapshot_notes import (
     verify_snapshot_note as verify_snapshot_note,
 )
 from .proofs.snapshots import (
-    SNAPSHOT_SIZE_MAX as SNAPSHOT_SIZE_MAX,
     Snapshot as Snapshot,
     snapshot_size_max as snapshot_size_max,
 )

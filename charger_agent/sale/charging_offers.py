@@ -294,7 +294,7 @@ class ChargingOffers:
     def _follows_clock(self, call: Cfp) -> bool:
         """Return whether the offer for a request contains a schedule of the coming prices.
 
-        Buyers of earlier releases cannot read a schedule. They send no `ready_by_us`, and get none.
+        A buyer that sends no `ready_by_us` may be unable to read a schedule, and gets none.
         """
         return call.ready_by_us is not None and self.settings.pricing.has_schedule
 

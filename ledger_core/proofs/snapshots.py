@@ -43,10 +43,6 @@ Rows = npt.NDArray[Any]
 SNAPSHOT_VERSION = 1
 """The only version of the format."""
 
-SNAPSHOT_SIZE_MAX = 1 << 30
-"""Maximum size of a snapshot that version 0.1 and earlier versions can read. This is enough for
-twenty million accounts. [bytes]"""
-
 _MAGIC = b"TWSNAP"
 
 _HEADER = np.dtype(

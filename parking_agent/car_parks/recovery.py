@@ -109,7 +109,7 @@ class SaleRecovery:
         parked = self._car_named_in_call(memory)
         if parked is None and terms.place == NO_BAY:
             return self._billing.ticket_for_unknown_car(memory, number=memory.dialogue)
-        if parked is None:  # Old releases cannot name their stay; such a car keeps its bay.
+        if parked is None:  # A car whose call has no `stay` keeps its bay.
             same_bay = (
                 other
                 for other in self._site.stays

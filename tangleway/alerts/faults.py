@@ -29,7 +29,7 @@ class Faults(Mapping[str, str]):
 
     @classmethod
     def quoting(cls, texts: object) -> Self:
-        """Convert the sentences of a custom seller or an earlier release, by part."""
+        """Convert the sentences of a custom seller or an old recording, by part."""
         if isinstance(texts, cls):
             return texts
         table = texts if isinstance(texts, Mapping) else {}

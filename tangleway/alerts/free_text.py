@@ -1,4 +1,4 @@
-"""Reads sentences that the catalogue has not worded: a driver's, or a released seller's.
+"""Reads sentences that the catalogue has not worded: a driver's, or those of old recordings.
 
 The result is only shown. No decision depends on it.
 """

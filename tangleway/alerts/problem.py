@@ -6,7 +6,7 @@ from enum import StrEnum
 from tangleway.alerts.free_text import cause_and_remedy
 
 GENERAL = "general"
-"""The code of free text, such as that of a custom driver or of a released seller."""
+"""The code of free text, such as that of a custom driver or of a custom seller."""
 
 
 class Severity(StrEnum):
@@ -43,6 +43,6 @@ class Problem:
 
 
 def quoted(text: str, kind: str = GENERAL, severity: Severity = Severity.URGENT) -> Problem:
-    """Convert the sentence of a driver, an error or an earlier release. Nothing else parses one."""
+    """Convert the sentence of a driver, an error or an old recording. Nothing else parses one."""
     cause, remedy = cause_and_remedy(str.__str__(text))  # msgspec encodes no subclass of `str`.
     return Problem(kind=kind, severity=severity, cause=cause, remedy=remedy)

@@ -264,10 +264,10 @@ WAITING_FRAMES = _row(
     why="Running sales come first.",
     beyond="The address with the most loses its latest; the buyer sends it again.",
 )
-OFFERS_TO_RELEASED_BUYERS = _row(
+OFFERS_WITHOUT_TICKETS = _row(
     "seller",
     500,
-    "{count} offers to buyers of earlier releases",
+    "{count} offers to buyers without `returns_offer`",
     whom="all of them",
     counted="for ten seconds from an offer",
     why="They cannot return an offer. Other buyers do, and need no room.",

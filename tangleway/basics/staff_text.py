@@ -1,4 +1,4 @@
-"""Words the reasons in journals and messages for staff. Released programs match the originals."""
+"""Words the reasons in journals and messages for staff. Readers of journals match the originals."""
 
 import re
 

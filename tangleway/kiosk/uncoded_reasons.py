@@ -1,6 +1,6 @@
 """The meaning of reasons that come without a code.
 
-Sellers of earlier releases send only a sentence, and earlier kiosks have saved only that. These
+A seller need not send a code, and the kiosk's old journals have only the sentence. These
 sentences never change. A new reason gets a `Cause`, not a line here.
 """
 

@@ -1,7 +1,7 @@
 """Reads the codes of the reason in a partner's message.
 
-A code of a later version counts as none. Where an earlier release sends no code,
-`uncoded_reasons` supplies it.
+A code of a later version counts as none. Codes are optional, and `stop` has no `detail`. Where one
+is missing, `uncoded_reasons` supplies it.
 """
 
 from msgspec import UNSET, UnsetType

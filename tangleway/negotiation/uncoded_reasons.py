@@ -1,4 +1,4 @@
-"""The meaning of reasons that earlier releases send and save without a code.
+"""The meaning of reasons that a message or an old journal has without a code.
 
 They are translated once, when a message arrives or when a journal is read. These sentences never
 change. A new reason gets a code, not a line here.
@@ -16,8 +16,8 @@ STAYS_ALL_THE_SAME = frozenset(
         "the voucher could not be signed in time",
     }
 )
-"""Reasons with which a buyer ends a dialogue although its car stays parked. Buyers of older
-releases send only the reason, not `Stop.stays`."""
+"""Reasons with which a buyer ends a dialogue although its car stays parked. Old journals have
+only the reason, not `Stop.stays`."""
 
 BY_SENTENCE = {
     **BY_OPENING,
@@ -33,10 +33,10 @@ BY_SENTENCE = {
     "the agreed time is over": Ending.USED_UP,
     "the hold ends soon": Ending.USED_UP,
 } | {f"the charger has ended the session: {code}": ending for code, ending in BY_CODE.items()}
-"""The meaning of the fixed sentences of released programs."""
+"""The meaning of our fixed sentences."""
 
 TAKEN = re.compile(r"(the car at )?(outlet|bay) .+ (is occupied|is taken by|was served for).*")
-"""The sentences with which released sellers refuse a place that another account has."""
+"""The sentences with which sellers refuse a place that another account has."""
 
 DETAILS = {
     ReasonDetail.ONLY_ASKED: "only (ask(s|ed)|compares)|asks only|reads first|plugged in elsewhere",
@@ -48,7 +48,7 @@ DETAILS = {
 """For each detail, a regular expression for its sentences."""
 
 LACKS_MONEY = re.compile(r"top up|card is empty|has too little money")
-"""The phrases with which released buyers reject an offer that their account cannot pay."""
+"""The phrases with which a buyer that sends no `cause` rejects an offer that it cannot pay."""
 
 
 def detail_in(sentence: str) -> ReasonDetail | None:

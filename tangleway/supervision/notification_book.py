@@ -45,7 +45,7 @@ class NotificationRow(_NotificationTables, table=True):
 
 
 class BeginningRow(_NotificationTables, table=True):
-    """When an unsent alert has begun. It has its own table, so that 0.11.0 can use the file."""
+    """When an unsent alert has begun."""
 
     __tablename__ = "beginning"
 

@@ -57,26 +57,26 @@ async def test_flood_of_offer_requests_leaves_no_state_at_the_seller(
         await town.clock.sleep(1)
 
         assert not shop.desk._open
-        assert not shop.desk._offers.of_released_buyers
+        assert not shop.desk._offers.without_tickets
         assert await town.entries("mill") == []
         assert await session.accept()
         assert await session.begin(22_000)
         assert (await session.result()).state is State.SETTLED
 
 
-@repeated(limits.OFFERS_TO_RELEASED_BUYERS, short=100)
+@repeated(limits.OFFERS_WITHOUT_TICKETS, short=100)
 async def test_offers_stored_for_buyers_on_old_software_are_capped_and_block_no_other_buyer(
     flood, town, monkeypatch
 ) -> None:
     """They share one pool; current buyers need no room in it, and an old one finds some."""
-    lower(monkeypatch, offers, "OFFERS_TO_RELEASED_BUYERS", 20)
+    lower(monkeypatch, offers, "OFFERS_WITHOUT_TICKETS", 20)
     async with street(town, charger()) as (shop, anna, strangers):
         (session,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
         for owner in flood.owners():
             await strangers.talk(key(owner)).send(CALL)
         await town.clock.sleep(3)
 
-        assert len(shop.desk._offers.of_released_buyers) == 20
+        assert len(shop.desk._offers.without_tickets) == 20
         assert await town.entries("mill") == []
         assert await session.accept()
         await session.withdraw("the next one may have it")

@@ -1,12 +1,9 @@
 """A car park never answers that nothing is due while a promise is open: the buyer would drop it."""
 
 import pytest
-from msgspec import UNSET
-from msgspec.structs import replace
 
 from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
-from parking_agent.parking_seller import ParkingSeller
-from tangleway.negotiation import PAID_LATER, UNKNOWN_STAY, WAY_IS_FREE, Cfp, DialogueState, Needs
+from tangleway.negotiation import PAID_LATER, UNKNOWN_STAY, WAY_IS_FREE, Needs
 from tangleway.negotiation.messages import PAY_LATER
 from tests.parking import bench
 from tests.parking.real_cars import LEFT, PASS_S, Car, RealPark, Start, debtor, fee, unknown_exit
@@ -255,23 +252,3 @@ def test_car_that_promised_to_pay_but_missed_its_exit_pass_gets_another() -> Non
     ]
     park = bench.play(bench.car("anna", 60), script=scenario, tariff=tariff, **site)
     assert (park.cars_done, park.backend.cars, park.backend.status["promised"]) == (True, (), 0)
-
-
-def test_car_makes_its_promised_payment_to_a_car_park_of_an_older_release(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    """Earlier releases do that for a car that names its parking session."""
-    quote = ParkingSeller.offer_or_refuse
-
-    def quote_without_place(seller: ParkingSeller, memory: DialogueState, call: Cfp, counter: None):
-        return quote(seller, memory, replace(call, needs=replace(call.needs, place=UNSET)), counter)
-
-    async def scenario(park: bench.Bench) -> None:
-        await promise_of_anna(park)
-        await park.sleep(20)
-        await park.world.ledger.start()
-
-    monkeypatch.setattr(ParkingSeller, "offer_or_refuse", quote_without_place)
-    park = bench.play(bench.car("anna", 60), script=scenario)
-    assert (park.backend.status["promised"], len(park.exits)) == (0, 1)
-    park.check()

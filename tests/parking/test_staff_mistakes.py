@@ -89,7 +89,7 @@ async def test_car_whose_agent_has_forgotten_its_session_resumes_it_at_the_exit(
     assert fee(offer) == pytest.approx(3_600, abs=60)
 
 
-async def test_kiosk_of_an_earlier_release_gets_the_car_out_with_its_second_opening(start):
+async def test_buyer_that_names_an_unknown_stay_gets_a_removed_car_out(start):
     park = await start("relay")
     car = await debtor(park, owes_s=3_600)
     await staff(park).note_left(car.bay)

@@ -153,7 +153,7 @@ async def test_charge_survives_a_jump_of_the_sellers_clock(town: Town, by_s: flo
     await check_paid(town)
 
 
-async def test_lost_connection_ends_the_charge_of_an_older_buyer_that_cannot_resume(
+async def test_lost_connection_ends_the_charge_of_a_buyer_without_goes_on(
     town: Town,
 ) -> None:
     async with (

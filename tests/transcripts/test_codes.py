@@ -125,7 +125,7 @@ def test_buyer_gets_the_specific_code_of_a_refusal_whatever_its_text_says(detail
         ("no", "of a later version", None),
     ],
 )
-def test_buyer_infers_details_from_old_sellers_text_and_ignores_unknown_detail_codes(
+def test_buyer_infers_details_from_a_sellers_text_and_ignores_unknown_detail_codes(
     reason, code, detail
 ):
     played = (called_buyer() >> Receives(Refuse(reason=reason, detail=code))).played()
@@ -138,12 +138,12 @@ def test_buyer_infers_details_from_old_sellers_text_and_ignores_unknown_detail_c
         (only_asked("nein"), None, ReasonDetail.ONLY_ASKED),
         (CodedReason("nein", Cause.NO_MONEY), Cause.NO_MONEY, None),
         ("nein", None, None),
-        # Released buyers send only the sentence.
+        # The codes are optional.
         ("the buyer reads first", None, ReasonDetail.ONLY_ASKED),
         ("the card has only 1 token: top up the card", Cause.NO_MONEY, None),
     ],
 )
-def test_seller_learns_why_its_offer_was_rejected_from_codes_or_an_old_buyers_text(
+def test_seller_learns_why_its_offer_was_rejected_from_codes_or_the_buyers_text(
     reason, cause, detail
 ):
     sent = unseal((offered_buyer() >> Does("reject", reason)).played().memory.last_frame).body

@@ -1,4 +1,4 @@
-"""All visits are played without the phrases by which a kiosk understands released sellers."""
+"""All visits are played without the phrases by which a kiosk understands reasons without codes."""
 
 import pytest
 

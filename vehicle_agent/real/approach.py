@@ -34,7 +34,7 @@ class Approach:
 
     @property
     def reads_plates(self) -> bool:
-        """Like `has_camera`, but also true for a seller of an earlier release."""
+        """Whether the seller has a plate camera, even if its advert lacks `camera_decides`."""
         return self.has_camera or bool(self.advert.details.get("reads_plates"))
 
     @property

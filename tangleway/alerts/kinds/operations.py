@@ -8,8 +8,7 @@ FREE_TEXT = AlertKind(
     sales=Sales.UNKNOWN,
     cause="{text}",
     remedy="check the device",
-    meaning="A custom driver, or a program of an earlier release, reports a problem in its own"
-    " words.",
+    meaning="A custom driver or seller reports a problem in its own words.",
     steps="Follow the alert's text. If it names no remedy, check the device, and read the log.",
 )
 

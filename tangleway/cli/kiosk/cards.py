@@ -266,7 +266,7 @@ def join(
     say(f"card {answer.number} holds {format_money(answer.amount)} now")
 
 
-@verbs.command(epilog='Example: tangleway kiosk correct kiosk.toml --reason "old release in May"')
+@verbs.command(epilog='Example: tangleway kiosk correct kiosk.toml --reason "not booked in May"')
 def correct(config: Config, *, reason: Why, by: By = "") -> None:
     """Book what cards have spent while a release without the book of cards ran."""
     answer = ask_kiosk(kiosk_settings(config), CorrectBook(by=_staff_name(by), reason=reason))

@@ -1,6 +1,6 @@
 """What a publisher signs beside a slice's note: its place in the channel, topics and absences.
 
-Released readers refuse a note with further lines, so these facts travel as a message of their own.
+A note's lines are fixed, so these facts travel as a message of their own.
 The latest annex is retained, so that a returning reader can find out what it has missed.
 """
 

@@ -552,21 +552,20 @@ class TokenStore:
         """Return the trusted till, updated from its latest advert; changes are saved.
 
         Unlike `_trusted_till`, this needs an advert even if the journal already knows the till.
-        Tills of earlier versions only have epoch 0.
         """
         till = await self._trusted_till()
         details = (await self._latest_advert()).details
-        issue = int(details.get("issue", 0))
+        issue = int(details["issue"])
 
         token_and_change_key = (
-            bytes.fromhex(details.get("issue_key", "")),
+            bytes.fromhex(details["issue_key"]),
             bytes.fromhex(details.get("change_key", "")),
         )
         # The key of epoch 0 is stored in `signs_with`.
         keys = {**till.keys, issue: token_and_change_key} if issue else till.keys
         current = msgspec.structs.replace(
             till,
-            pack=int(details.get("pack", till.pack)),
+            pack=int(details["pack"]),
             issue=issue,
             change=int(details.get("change", 0)),
             keys={epoch: known for epoch, known in keys.items() if epoch >= issue - GOOD_FOR},

@@ -1,7 +1,7 @@
 """Keeps a kiosk's books equal to the provider's: it books each refund and lost dispute once.
 
 Booking orders no money, and needs neither the ledger nor the sale, only the payment's record and
-its receipt. The journal gets a copy of the sums, for the visitor's page and for earlier releases.
+its receipt. The journal gets a copy of the sums, for the visitor's page.
 """
 
 import asyncio

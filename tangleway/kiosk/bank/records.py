@@ -31,8 +31,8 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     is_test: bool = False
     """Whether the accounts count it as a test. See also `has_test_money`."""
     may_list_rest: bool = True
-    """Whether the provider may list the released rest of the authorisation as a refund, as it did
-    for releases up to 0.10.0."""
+    """Whether the provider may list the released rest of the authorisation as a refund, as it does
+    for payments that 0.10.0 or earlier has captured."""
 
     payment_id: str = ""
     """The provider's id; empty until the money is authorised."""

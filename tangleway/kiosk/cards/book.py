@@ -25,8 +25,7 @@ from tangleway.runtime import JournalDamagedError, JournalReader
 ValueT = TypeVar("ValueT")
 
 BALANCE_NOTE = "kiosk card/"
-"""The prefix of a card's balance; its hash follows. The balance has an entry of its own because
-earlier releases read it there: an owner can go back to one."""
+"""The prefix of a card's balance; its hash follows."""
 
 CARD_NOTE = "kiosk card details/"
 """The prefix of a `Card`; its hash follows."""

@@ -103,7 +103,7 @@ class PromiseStatus(Enum):
     ENDED = auto()
     """No promise is open: it was never accepted, is paid, or is a part of the car's debt again."""
     UNKNOWN = auto()
-    """The car park refuses to answer. Earlier releases do so until the car has left."""
+    """The car park refuses to answer."""
 
 
 STATUS_BY_ENDING = {

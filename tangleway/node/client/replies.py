@@ -223,7 +223,7 @@ class Finality:
     final_note: bytes
     """The latest final checkpoint with its signatures, empty if there is none yet."""
     start_id: bytes = b""
-    """A random number that the node has drawn at its start; earlier versions have none."""
+    """A random number that the node has drawn at its start."""
     silent: tuple[str, ...] = ()
     """The validators from which the node has had no signature for 20 s."""
 

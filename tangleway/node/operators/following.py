@@ -194,7 +194,7 @@ class NetworkFollower:
         known = self._operators
         await self.ask_known_operators()
         await _ask_other_machines(self._clients[0], self._learn_from)
-        with suppress(RequestRefusedError):  # Nodes of earlier releases do not know the question.
+        with suppress(RequestRefusedError):  # The command's own request will report that.
             await self._learn_from(self._clients[0])
         await asyncio.gather(
             *(self._ask_operator(each) for each in self._operators if each not in known)
@@ -321,7 +321,7 @@ async def _keep_asking(client: Watcher, ask: Callable[[Watcher], Awaitable[None]
             await asyncio.sleep(TROUBLE_INTERVAL_S)
             continue
         except TanglewayError:
-            pass  # Nodes of earlier releases do not know the question.
+            pass  # A refusal or an invalid answer must not end the watch.
         connections = client.connections
         await _pause(unless=has_reconnected)
 

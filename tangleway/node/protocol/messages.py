@@ -129,7 +129,7 @@ class CheckpointState(Header, frozen=True, kw_only=True, tag="checkpoint"):
     quorum: int
     """The number of validators whose signatures are needed, according to the node's policy."""
     start_id: bytes = b""
-    """A random number that the node has drawn at its start; earlier versions have none."""
+    """A random number that the node has drawn at its start."""
     silent: tuple[str, ...] = ()
     """The validators from which the node has had no signature for 20 s."""
 
@@ -404,16 +404,14 @@ class History(Header, frozen=True, kw_only=True, tag="history"):
     at_us: tuple[int, ...]
     """The ledger's time at which each record was accepted. [µs]"""
     is_last: bool = False
-    """Whether these are the latest transactions before `before`, as requested; older nodes ignore
-    `before` and return the earliest ones."""
+    """Whether these are the latest transactions before `before`, as requested."""
 
 
 class Refused(Header, frozen=True, kw_only=True, tag="refused"):
     """The answer to a request that is invalid, or that the node refuses."""
 
     name: str
-    """One of `RequestRefusal`. It is a string, so that older clients accept names that were added
-    later."""
+    """One of `RequestRefusal`. It is a string, so that later versions can add names."""
     text: str
     """One sentence that says what is wrong and what to do."""
     first: int = 0

@@ -19,7 +19,6 @@ from threading import Lock
 import structlog
 
 from ledger_core import (
-    SNAPSHOT_SIZE_MAX,
     CheckFailedError,
     KeyPair,
     Ledger,
@@ -168,13 +167,6 @@ class SnapshotManager:
         assert taken is not None, "something was taken"
         assert signer is not None, "only a manager with a signing key creates snapshots"
         snapshot = taken.snapshot()
-        if snapshot.length > SNAPSHOT_SIZE_MAX:
-            structlog.get_logger().warning(
-                "large snapshot",
-                message=f"The snapshot has {snapshot.length:,} bytes: update all validators, since "
-                f"releases up to 0.1 read no more than {SNAPSHOT_SIZE_MAX:,}.",
-            )
-
         head = SnapshotHead(self.policy.log.name, snapshot.size, snapshot.root, snapshot.digest())
         known = self._notes.get(head.size, Note(head.text()))
         if known.text != head.text():

@@ -338,7 +338,6 @@ def _waiting_steps(verb: str, settings: Path) -> Iterator[str]:
                 "it signs again after the other validators; if they were restored or moved too, add"
                 f" --accept-copy once: {VALIDATOR_RISK}"
             )
-            yield "0.7.0 lacks that option: to roll back, restore into an empty folder with it"
 
 
 def _check_key(copy: bytes, target: Path) -> None:

@@ -68,7 +68,7 @@ class TownFile(_SharedTables, table=True):
     """Its SHA-256, hexadecimal."""
     content: bytes
     version: int = Field(sa_column_kwargs={"server_default": "0"})
-    """Grows with each change. Machines with 0.6.0 leave it as it is."""
+    """Grows with each change. It is 0 for a file that 0.6.0 has stored."""
 
 
 class _Edition(NamedTuple):

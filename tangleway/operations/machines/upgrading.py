@@ -21,7 +21,7 @@ from tangleway.settings.editing import change_settings, read_text, replace_text
 
 _ETCD_CHANGES = (
     (r"^enable-v2: .*\n", API_V3),
-    # A cluster of its own: a machine that still runs 0.6.0 would not honour the head.
+    # A cluster of its own, which only machines with a converted folder can join.
     (r'^(data-dir: "?[^"\n]*)', r"\g<1>3"),
     (r'^(initial-cluster-token: "?)', r"\1v3-"),
 )

@@ -3,9 +3,9 @@
 A book of an earlier release lacks tables and columns. It is read as it is, and gets them with the
 first change.
 
-Releases up to 0.11.0 expect the refunds of a sale only to grow. So an *amendment*, which is a
-correction or any later document of its sale, is stored under a key of its own, and without
-sessions. After a rollback, these releases overlook it, but do not use its number again.
+A sale's key and its refunded sum identify a document, but a correction lowers that sum again. So an
+*amendment*, which is a correction or any later document of its sale, is stored under a key of its
+own. It has no sessions, so that these lead only to the sale's key.
 """
 
 import sqlite3
@@ -62,7 +62,7 @@ class _DocumentRow(_Row, table=True):
     row_order: int = Field(
         primary_key=True, sa_column_kwargs={"name": "running_number", "key": "row_order"}
     )
-    """Earlier releases print this instead of `running_number`."""
+    """In a book without series, this is also the running number."""
     receipt_id: str = Field(sa_column_kwargs={"name": "id", "key": "receipt_id"})
     sale: str
     refunded: int

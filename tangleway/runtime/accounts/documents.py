@@ -56,7 +56,7 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
     reason: str = ""
     """Why a bank's money has moved, for staff; empty if the kiosk has ordered that."""
     is_amendment: bool = False
-    """Whether it is a correction, or follows one. Releases up to 0.11.0 cannot read those."""
+    """Whether it is a correction, or follows one."""
 
     @property
     def is_receipt(self) -> bool:

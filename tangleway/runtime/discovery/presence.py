@@ -57,8 +57,8 @@ class AgentState(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the agent has ended normally. Always false in a last will, and in messages from older
     versions."""
     position_m: tuple[float, float] | msgspec.UnsetType = msgspec.UNSET
-    """A seller's position, so that buyers need not read the adverts of sellers far away. Sellers of
-    earlier versions publish it only in their adverts, and a shop without a place has none. [m]"""
+    """A seller's position, so that buyers need not read the adverts of sellers far away. It is
+    optional, and a shop without a place has none. [m]"""
 
 
 def read_state(payload: bytes) -> AgentState | None:

@@ -198,7 +198,7 @@ INDEXES = (
     _partner_index(),
 )
 """Database indexes that were added after the first version of the journal. A journal without them
-gets them when it is opened, and older programs can still use it."""
+gets them when it is opened."""
 
 
 BILL = """(

@@ -175,10 +175,7 @@ class LedgerChecks:
         """Return whether the node has deleted the records that show what closed a hold."""
         while True:
             with contextlib.suppress(UnavailableError):
-                if isinstance(await self._questions.hold(hold), Found):
-                    return False
-                # At nodes of earlier versions, only the record shows that a hold was deleted.
-                return isinstance(await self._questions.transaction(hold), Forgotten)
+                return isinstance(await self._questions.hold(hold), Forgotten)
             await self.clock.sleep(ASK_AGAIN_S)
 
     async def collect(self, signed: bytes) -> SubmissionOutcome:

@@ -84,10 +84,7 @@ class LedgerQuestions:
         return await _found_or_absent(ledger.transaction(transaction_id, issued_at_us=issued_at_us))
 
     async def hold(self, hold_id: bytes) -> Found[HoldStatusLike] | Absent | Forgotten:
-        """Look up a hold. An open hold is always found.
-
-        Nodes of earlier versions answer `Absent` also for a closed hold that they have pruned.
-        """
+        """Look up a hold. An open hold is always found."""
         if isinstance(self.ledger, LedgerClient):
             return await _always_answered(self.ledger.find_hold(hold_id))
         return await _found_or_absent(self.ledger.hold(hold_id))

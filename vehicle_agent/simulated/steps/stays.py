@@ -62,10 +62,6 @@ SILENCES_MAX = 1_000
 """Maximum number of requests without an answer, which takes about two hours. After that, the driver
 must call the operator."""
 
-SHORT_S = 60
-"""Parking time that a car books in order to leave, if its car park cannot sell only the exit: the
-shortest time that every car park sells. [simulated s]"""
-
 CLOSE_S = 20.0
 """How long a car waits for the ledger's result of a payment before it continues; the dialogue is
 completed in any case. [real s]"""
@@ -324,9 +320,7 @@ class ParkingStays:
         reason = "it does not answer"
         answers_without_offer = EXIT_OPENS if place else {Ending.EXIT_IS_FREE}
         while refusals < REFUSALS_MAX and silences < SILENCES_MAX:
-            # After each second refusal, the car asks as if the car park had an earlier version.
-            is_old = refusals % 2 == 1
-            session = await self._ask_for_offer(stay, left_s=left_s, is_old=is_old, place=place)
+            session = await self._ask_for_offer(stay, left_s=left_s, place=place)
             terms = None if session is None else await session.offer()
 
             if session is None:
@@ -360,14 +354,12 @@ class ParkingStays:
         return await self._budget.make_available(budget)
 
     async def _ask_for_offer(
-        self, stay: CarParkStay, *, left_s: float, is_old: bool, place: str
+        self, stay: CarParkStay, *, left_s: float, place: str
     ) -> BuyerSession | None:
         """Ask the car park for an offer for the remaining time, or only for the exit.
 
         Args:
-            is_old: Whether to ask for `SHORT_S` of parking instead of the exit: a car park with an
-                earlier version of this software cannot sell only the exit.
-            place: See `_agree`; it is not sent with `is_old`.
+            place: See `_agree`.
 
         Returns:
             The new dialogue; None if the car park's advert is not found.
@@ -375,11 +367,9 @@ class ParkingStays:
         advert = await self._find_car_park(stay.car_park)
         if advert is None:
             return None
-        time_s = math.ceil(left_s)
-        if is_old and not time_s:
-            time_s = SHORT_S
-        named = place if place and not is_old else UNSET
-        needs = Needs(time_s=time_s, vehicle_class=self._vehicle_class, place=named)
+        needs = Needs(
+            time_s=math.ceil(left_s), vehicle_class=self._vehicle_class, place=place or UNSET
+        )
         return self._sessions.ask(Service.PARK, needs, advert, stay=stay.entry)
 
     async def _find_car_park(self, car_park: bytes) -> Advert | None:

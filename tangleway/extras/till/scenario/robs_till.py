@@ -60,7 +60,7 @@ class RobsTill:
         used_count = 1 + number * len(tokens) // QUESTIONS
         some = tokens[:used_count] if number < QUESTIONS else [tokens[number - QUESTIONS]]
         message, signature, epoch, is_change = chance.choice(some)
-        # A till also accepts 0 for its first epoch, because cars of earlier versions send it.
+        # A till also accepts 0 for its first epoch, because stored tokens may have it.
         twice = [[message, signature, name, is_change] for name in (epoch, 0)]
         account = self._accounts.fresh_account(1 + number % 5).public_key
         handed_in = chance.choice(

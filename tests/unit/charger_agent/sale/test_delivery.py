@@ -1,4 +1,4 @@
-"""Obstacles pause a sale whose buyer goes on, and end that of a buyer of an earlier release."""
+"""Obstacles pause a sale whose buyer goes on, and end that of any other buyer."""
 
 from contextlib import suppress
 

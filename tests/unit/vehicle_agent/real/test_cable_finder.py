@@ -110,7 +110,7 @@ def test_car_buys_at_an_outlet_that_cannot_detect_cables_only_if_it_is_simulated
     car.say(plugged=1)
     car.wait(150)
     assert (len(site.sales), bool(site.running)) == (sales, sales)
-    assert car.told("an earlier release") == 1 - sales
+    assert car.told("does not look for the car's cable") == 1 - sales
 
 
 @pytest.mark.parametrize(

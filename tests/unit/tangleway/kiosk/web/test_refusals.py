@@ -1,4 +1,4 @@
-"""A page words a site's refusal by its code; only released sites are understood by their words."""
+"""A page words a site's refusal by its code, or by its sentence if it has no code."""
 
 from contextlib import asynccontextmanager
 
@@ -20,10 +20,10 @@ pytestmark = pytest.mark.heavy
 MILL = charger(outlets=(OutletSettings(name="left"), OutletSettings(name="right")))
 
 
-@pytest.fixture(params=["today's site", "released site"])
+@pytest.fixture(params=["today's site", "site without codes"])
 def visitor_at(request, monkeypatch, tmp_path):
-    """Take away the phrases from a kiosk at today's site, or the codes from a released one."""
-    if request.param == "released site":
+    """Take away the phrases from a kiosk at today's site, or the codes from the site."""
+    if request.param == "site without codes":
         monkeypatch.setattr(CodesForBuyer, "cause", lambda self, _: self._if_read(None))
     else:
         monkeypatch.setattr(uncoded_reasons, "SITE_PHRASES", {})

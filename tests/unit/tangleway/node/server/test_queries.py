@@ -125,7 +125,7 @@ def test_queued_queries_are_limited_per_connection(monkeypatch: pytest.MonkeyPat
 def test_full_query_queue_still_admits_a_few_queries_per_client_and_drops_the_rest(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The rest get no refusal, because agents of earlier releases treat one as permanent."""
+    """The rest get no refusal, because their clients repeat them."""
     monkeypatch.setattr(queries, "ROOM_MAX", 8)
     waiting, ask = asking()
     ask(b"x", ROUND_US)

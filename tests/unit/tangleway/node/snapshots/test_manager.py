@@ -4,7 +4,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from structlog.testing import capture_logs
 
 from ledger_core import (
     SIGNATURES_MAX,
@@ -25,7 +24,7 @@ from tests.support.node.small_street import (
     small_street,
     snapshots_of,
 )
-from tests.support.node.street import BEN, NODE_PAIR, STRANGER, payments
+from tests.support.node.street import NODE_PAIR, STRANGER, payments
 
 pytestmark = pytest.mark.heavy
 
@@ -217,18 +216,3 @@ async def test_signatures_with_made_up_keys_cannot_fill_a_snapshots_signature_li
     again = snapshots_of(tmp_path, POLICY)
     again.receive(signed_by(latest, "city", "auditor"))
     assert again.final is not None
-
-
-async def test_oversized_snapshot_logs_a_warning_but_is_still_loaded(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Opening millions of accounts must not break a ledger that has pruned its records."""
-    monkeypatch.setattr("ledger_core.proofs.snapshots.SNAPSHOT_SIZE_MAX", 100)
-    monkeypatch.setattr("tangleway.node.snapshots.manager.SNAPSHOT_SIZE_MAX", 100)
-    async with small_street(tmp_path) as street:
-        with capture_logs() as logs:
-            await street.take(payments(EVERY))
-        assert [line["event"] for line in logs] == ["large snapshot"]
-        await street.prune_all()
-    async with small_street(tmp_path) as street:
-        assert street.state.ledger.balance(BEN.public_key) == EVERY

@@ -388,7 +388,7 @@ async def test_nearby_search_waits_until_a_seller_appears(world: World) -> None:
     assert [advert.agent for advert in await finding] == ["a"]
 
 
-async def test_sellers_of_earlier_versions_are_found_nearby(world: World) -> None:
+async def test_sellers_whose_state_has_no_position_are_found_nearby(world: World) -> None:
     """Their adverts are read wherever they are."""
     car = await world.member("car", role="vehicle")
     for name, member in (await world.street("a", "b", "c")).items():

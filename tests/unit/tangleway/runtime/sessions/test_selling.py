@@ -156,8 +156,8 @@ async def test_flood_of_calls_from_new_keys_does_not_block_an_honest_buyer(
     town: Town, monkeypatch: pytest.MonkeyPatch, calls_each: int
 ) -> None:
     """The flood's own offers are evicted first."""
-    pool = offers.OFFERS_TO_RELEASED_BUYERS._replace(most=(room := 40))
-    monkeypatch.setattr(offers, "OFFERS_TO_RELEASED_BUYERS", pool)
+    pool = offers.OFFERS_WITHOUT_TICKETS._replace(most=(room := 40))
+    monkeypatch.setattr(offers, "OFFERS_WITHOUT_TICKETS", pool)
     numbers = itertools.count(1)
 
     async def flood(anna: Shopper, shop: Shop, calls: int) -> None:
@@ -170,7 +170,7 @@ async def test_flood_of_calls_from_new_keys_does_not_block_an_honest_buyer(
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         await flood(anna, shop, 2 * room)
-        assert len(shop.desk._offers.of_released_buyers) == room
+        assert len(shop.desk._offers.without_tickets) == room
         (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         await flood(anna, shop, room // 2)
         assert await session.accept()
