@@ -18,12 +18,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} serves old figures: read its log, and restart it"
 
-      # An alert's sentence may change, which would restart `for`; its kind does not. Programs up to
-      # 0.10.0 have only the sentence.
+      # An alert's sentence may change, which would restart `for`; its kind does not.
       - alert: TanglewayFault
-        expr: >
-          tangleway_alert{severity!="warning",kind!="overload"}
-          or (max without (reason) (tangleway_fault) unless on (job, instance) tangleway_alert)
+        expr: tangleway_alert{severity!="warning",kind!="overload"}
         for: 2m
         keep_firing_for: 5m
         labels:

@@ -28,6 +28,7 @@ OTHER_SERIES = {
     'tangleway_figures_age_seconds{instance="stuck"}': 300,
     'tangleway_figures_age_seconds{instance="full"}': 0,
     'tangleway_fault{instance="full",about="5",reason="it is wet: dry it"}': 1,
+    'tangleway_alert{instance="full",about="5",kind="general",severity="urgent"}': 1,
     OVERLOAD: 1,
     'tangleway_alarms_total{instance="forked"}': 1,
     'tangleway_alarms_total{instance="sound"}': 0,
