@@ -75,6 +75,13 @@ def test_no_page_contains_a_placeholder() -> None:
             assert found is None, f"{page.relative_to(ROOT)} holds a placeholder"
 
 
+def test_only_the_compatibility_page_describes_earlier_releases() -> None:
+    earlier = re.compile(r"(?:earlier|older)\s+releases?|(?<![\d.])0\.(?:[1-9]|1[01])\.0\b")
+    for page in pages():
+        if page.name not in {"compatibility.md", "CHANGELOG.md", "CONTRIBUTING.md"}:
+            assert earlier.findall(page.read_text("utf-8")) == [], page
+
+
 def test_prose_lines_stay_within_the_column_limit() -> None:
     """Tables and lines with a link are exempt."""
     for page in pages():

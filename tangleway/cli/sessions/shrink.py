@@ -40,7 +40,7 @@ def shrink(
     ],
     json: Json = False,
 ) -> None:
-    """Shrink the journals and receipts of earlier versions.
+    """Shrink journals and receipts that are not packed yet.
 
     A running agent does this by itself. Bills, exports and what receipts prove stay the same. The
     command can be interrupted and repeated.

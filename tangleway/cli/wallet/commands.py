@@ -176,7 +176,7 @@ def restore(
     ask_passphrase: AskPassphrase = False,
     passphrase_file: PassphraseFile = None,
     raw_passphrase: Annotated[
-        bool, Option("--raw-passphrase", help="Read that file as versions up to 0.10.0 did.")
+        bool, Option("--raw-passphrase", help="Take that file's first line byte for byte.")
     ] = False,
     json: Json = False,
 ) -> None:
