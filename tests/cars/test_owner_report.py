@@ -5,6 +5,7 @@ from unittest.mock import patch
 import pytest
 
 from ledger_core import TOKEN
+from tangleway.alerts.alert import published
 from tangleway.runtime import MemoryNetwork
 from tests.cars.road import AT_M, MONEY, trip
 from tests.visits.virtual_time import MINUTE, wait
@@ -15,6 +16,10 @@ async def report_of(car):
     report = OwnerReport(car.agent._car, title=car.name)
     await report.read_balance()
     return report.present()
+
+
+async def faults_of(car):
+    return published((await report_of(car)).alerts)
 
 
 @pytest.mark.heavy
@@ -39,12 +44,12 @@ async def test_money_on_hold_does_not_trigger_the_low_balance_alert(road):
 async def test_low_balance_alert_is_raised_before_the_card_is_empty(road):
     await road.toll_gate()
     anna = await road.car(purse={"toll_max": str(MONEY // 2)})
-    assert not (await report_of(anna)).faults
+    assert not await faults_of(anna)
 
     await anna.pass_barrier("bridge")
     await wait(10)
 
-    assert "less than a day may need" in (await report_of(anna)).faults["card"]
+    assert "less than a day may need" in (await faults_of(anna))["card"]
 
 
 @pytest.mark.heavy
@@ -57,11 +62,11 @@ async def test_refused_toll_raises_an_alert_but_waiting_in_a_queue_does_not(road
     await anna.drive_to(AT_M["bridge"] - 2)
     await wait(3 * MINUTE)
 
-    assert list((await report_of(anna)).faults) == (["bridge"] if is_first else [])
+    assert list(await faults_of(anna)) == (["bridge"] if is_first else [])
 
     await anna.drive_to(AT_M["bridge"] + 300)
     await wait(10)
-    assert not (await report_of(anna)).faults
+    assert not await faults_of(anna)
 
 
 @pytest.mark.heavy
@@ -75,11 +80,11 @@ async def test_station_outage_alert_clears_once_it_is_over_and_the_car_is_full(r
 
     road.station.link.cut()
     await wait(2 * MINUTE)
-    assert list((await report_of(anna)).faults) == ["mill"], anna.lines
+    assert list(await faults_of(anna)) == ["mill"], anna.lines
 
     road.station.link.restore()
     await wait(2 * MINUTE)
-    assert not (await report_of(anna)).faults, anna.lines
+    assert not await faults_of(anna), anna.lines
 
 
 @pytest.mark.heavy

@@ -1,7 +1,5 @@
 """Strangers with prepaid cards keep no visitor from linking an id, or from parking."""
 
-from contextlib import aclosing
-
 import msgspec
 
 from tangleway.basics.limits import KIOSK_SHARED_FOR_EXITS
@@ -30,14 +28,14 @@ async def test_strangers_cannot_link_their_prepaid_card_to_a_car_already_linked_
     car, left = msgspec.structs.replace(TAP, is_car=True), {"seller": "mill", "place": "left"}
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, driver := await at.card(), car)
-            for owner in flood.owners():
-                ids.request_link(str(owner), **left, daily_limit=1)
-            await readers.present(car)
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, driver := await at.card(), car)
+        for owner in flood.owners():
+            ids.request_link(str(owner), **left, daily_limit=1)
+        await readers.present(car)
 
-            assert at.kiosk.sale_at("mill", "left").payer == driver
-            assert (await ids.payer_of(car.token))[0] == driver
+        assert at.kiosk.sale_at("mill", "left").payer == driver
+        assert (await ids.payer_of(car.token))[0] == driver
 
 
 @repeated(short=100)

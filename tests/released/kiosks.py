@@ -8,7 +8,6 @@ import asyncio
 import json
 import sys
 import tempfile
-from contextlib import aclosing
 from functools import partial
 from pathlib import Path
 from unittest.mock import patch
@@ -52,8 +51,8 @@ async def quiet_day(town, facts):
     async with (
         open_shop(town, TWO),
         town_kiosk(town, "mill") as at,
-        aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers,
     ):
+        readers = CardReaders(at.kiosk, linked_ids(at))
         live = await charge_by_id(at, readers, facts)
         await town.clock.sleep(20)
         live.stop()
@@ -81,8 +80,8 @@ async def charging(town, facts):
     async with (
         open_shop(town, TWO),
         town_kiosk(town, "mill") as at,
-        aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers,
     ):
+        readers = CardReaders(at.kiosk, linked_ids(at))
         await charge_by_id(at, readers, facts)
         await town.clock.sleep(150)
         kill(town)

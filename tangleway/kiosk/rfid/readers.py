@@ -209,5 +209,7 @@ def _has_its_cable(sale: VisitorSale, presented: PresentedId) -> bool:
     """Return whether a sale is at an id's station, for a cable that has not been pulled since."""
     if sale.quote.seller != presented.seller or sale.quote.place not in presented.station:
         return False
+    if not presented.plugged_before_s:  # The station shows no cable, as during a fault.
+        return set(presented.outlets) <= {sale.quote.place}
     by_us = max(sale.cable_by_us, sale.plugged_us)  # A replug may have come after the window.
     return 0 < presented.cable_us(sale.quote.place) <= by_us + PLUG_SLACK_US

@@ -6,7 +6,7 @@ loses answers.
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from contextlib import aclosing, asynccontextmanager
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 import msgspec
@@ -196,20 +196,20 @@ async def test_rfid_tap_does_not_pay_for_a_car_plugged_in_long_before(
         place = {"seller": "mill", "place": "1"}
         ids.request_link(at.card, **place, daily_limit=TOKEN)
         held_up = PresentedId(token="04656B82", seller="mill", outlets=("1",))
-        async with aclosing(CardReaders(at.kiosk, ids)) as reader:
-            with pytest.raises(RefusedError, match="linked to no prepaid card"):
-                await reader.present(msgspec.structs.replace(held_up, ago_s=int(LINK_S)))
+        reader = CardReaders(at.kiosk, ids)
+        with pytest.raises(RefusedError, match="linked to no prepaid card"):
+            await reader.present(msgspec.structs.replace(held_up, ago_s=int(LINK_S)))
+        await reader.present(held_up)
+        read_us = ids.request_of(at.card, **place).read_us
+        assert await ids.link(at.card, **place, read_us=read_us)
+        monkeypatch.setattr(presented_ids, "PLUG_IN_US", -PATIENCE_S * 1_000_000)
+        with pytest.raises(RefusedError, match="no car was plugged in just now"):
             await reader.present(held_up)
-            read_us = ids.request_of(at.card, **place).read_us
-            assert await ids.link(at.card, **place, read_us=read_us)
-            monkeypatch.setattr(presented_ids, "PLUG_IN_US", -PATIENCE_S * 1_000_000)
-            with pytest.raises(RefusedError, match="no car was plugged in just now"):
-                await reader.present(held_up)
-            monkeypatch.undo()
-            await reader.present(held_up)
-            number = at.kiosk.sale_at("mill", "1").number
-            (await at.charging(number)).stop()
-            assert (await at.ended(number)).paid == await at.spent() > 0
+        monkeypatch.undo()
+        await reader.present(held_up)
+        number = at.kiosk.sale_at("mill", "1").number
+        (await at.charging(number)).stop()
+        assert (await at.ended(number)).paid == await at.spent() > 0
 
 
 @pytest.fixture(params=["ocpp1.6", "ocpp2.0.1"])
@@ -231,12 +231,12 @@ async def readers_at(at, mill):
     runtime, folder = mill.street.car, mill.folder / "kiosk"
     folder.mkdir()
     ids = LinkedIds(runtime.journal, clock=runtime.clock, secret=b"s" * 32)
-    async with aclosing(CardReaders(at.kiosk, ids)) as reader:
-        answer = Desk(at.cards, reader, at.kiosk).answer
-        async with serve_operator_socket(
-            folder / "kiosk.sock", answer, clock=runtime.clock, log=runtime.log
-        ):
-            yield ids
+    reader = CardReaders(at.kiosk, ids)
+    answer = Desk(at.cards, reader, at.kiosk).answer
+    async with serve_operator_socket(
+        folder / "kiosk.sock", answer, clock=runtime.clock, log=runtime.log
+    ):
+        yield ids
 
 
 async def test_station_that_starts_without_authorize_sells_once_per_rfid_tap(

@@ -39,7 +39,7 @@ def test_chart_shows_no_forecast_if_the_price_is_fixed():
 
 @pytest.mark.heavy
 async def test_a_site_without_history_shows_its_live_values():
-    app = site_app(replace(VIEW, building_w=None, limit_w=None, sales_today=None), None)
+    app = site_app(replace(VIEW, building_w=None, limit_w=36_000), None)
     async with app.run_test(size=(80, 24)) as pilot:
         await until(lambda: "Power 11 of 36 kW, 25 kW free" in picture(app), "the power")
         await pilot.press("enter", "escape")

@@ -1,7 +1,6 @@
 """In a currency, card, page and receipt agree to the cent; members pay their group's price."""
 
 import re
-from contextlib import aclosing
 from http import HTTPStatus
 from operator import attrgetter
 from pathlib import Path
@@ -216,17 +215,17 @@ async def test_desk_refuses_cards_with_fractional_cents_or_wrong_currency_or_gro
         # The town's shops announce no details, so the kiosk's copy gets what a real site sends.
         (await at.kiosk._offers.advert("mill")).details["groups"] = ["club"]
         ids = LinkedIds(at.cards._journal, clock=town.clock, secret=b"s" * 32)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
+        readers = CardReaders(at.kiosk, ids)
 
-            async def ask(**card) -> DeskAnswer:
-                request = msgspec.json.encode(NewCard(**card))
-                answer = await Desk(at.cards, readers, at.kiosk).answer(request, 0)
-                return msgspec.json.decode(answer, type=DeskAnswer)
+        async def ask(**card) -> DeskAnswer:
+            request = msgspec.json.encode(NewCard(**card))
+            answer = await Desk(at.cards, readers, at.kiosk).answer(request, 0)
+            return msgspec.json.decode(answer, type=DeskAnswer)
 
-            assert "whole cents" in (await ask(amount=CENT + 1)).error
-            assert "counts in EUR" in (await ask(amount=CENT, currency="SEK")).error
-            assert "choose club" in (await ask(amount=CENT, group="klub")).error
-            assert (await ask(amount=CENT, group="club")).currency == "EUR"
+        assert "whole cents" in (await ask(amount=CENT + 1)).error
+        assert "counts in EUR" in (await ask(amount=CENT, currency="SEK")).error
+        assert "choose club" in (await ask(amount=CENT, group="klub")).error
+        assert (await ask(amount=CENT, group="club")).currency == "EUR"
 
 
 def test_purchase_limit_setting_accepts_the_currency_of_the_card_file(tmp_path: Path) -> None:

@@ -185,7 +185,7 @@ def test_session_keeps_its_state_whether_assigned_passed_to_the_constructor_or_d
 @pytest.mark.parametrize("scene", [*BUYERS.values(), *SELLERS.values(), settled_seller])
 def test_state_name_in_an_old_journal_is_converted_to_phase_and_flags(scene) -> None:
     memory = scene().memory
-    saved = msgspec.msgpack.decode(memory.encode())
+    saved = msgspec.msgpack.decode(memory.encode()) | {"state": memory.state}
     for new_field in ("phase", "is_confirmed", "has_arrived", "awaits_ledger", "ended_by"):
         del saved[new_field]
 

@@ -74,7 +74,8 @@ async def publishing_kiosk(folder, monkeypatch):
 
 async def test_kiosk_without_a_site_publishes_its_alerts_but_no_names(tmp_path, monkeypatch):
     async with publishing_kiosk(tmp_path, monkeypatch) as (kind, fields):
-        assert "Anna" in read_local_report(report_file(tmp_path, KIOSK)).faults["shortfall 1f"]
+        [own] = read_local_report(report_file(tmp_path, KIOSK)).alerts
+        assert "Anna" in own.problem
     model = until(model_of(news(0, "kiosk-1", kind, **fields)), 2)
 
     [alert] = model.alerts.open

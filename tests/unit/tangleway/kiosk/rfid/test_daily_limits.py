@@ -1,7 +1,6 @@
 """A card's daily limit counts what was paid, although the kiosk was killed meanwhile."""
 
 import asyncio
-from contextlib import aclosing
 
 import msgspec
 import pytest
@@ -24,20 +23,20 @@ async def test_after_a_restart_only_the_actual_cost_counts_against_the_daily_lim
     async with town.playing(), open_shop(town, charger()):
         async with town_kiosk(town, "mill") as at:
             ids, card = linked_ids(at), await at.card()
-            async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-                await link(ids, readers, card)
-                await readers.present(TAP)
-                live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
-                await live.is_charging.wait()
+            readers = CardReaders(at.kiosk, ids)
+            await link(ids, readers, card)
+            await readers.present(TAP)
+            live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
+            await live.is_charging.wait()
         async with town_kiosk(town, "mill") as at:
             at.kiosk.live(at.kiosk.sale_at("mill", "left").number).stop()
             while at.kiosk.sale_at("mill", "left") is not None:
                 await town.clock.sleep(STEP_S)
             spent = GRANT - await at.cards.balance(card)
-            async with aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers:
-                await readers.present(TAP)
-                again = at.kiosk.sale_at("mill", "left")
-                assert again.quote.at_most == 2_000 - spent > 1_000
+            readers = CardReaders(at.kiosk, linked_ids(at))
+            await readers.present(TAP)
+            again = at.kiosk.sale_at("mill", "left")
+            assert again.quote.at_most == 2_000 - spent > 1_000
 
 
 async def test_same_id_read_at_two_sites_at_once_shares_one_daily_limit(
@@ -89,10 +88,10 @@ async def test_a_restart_before_the_first_energy_uses_up_no_daily_limit(
     async with town.playing(20_000, step_s=0.2), open_shop(town, charger()):
         async with town_kiosk(town, "mill") as at:
             ids = linked_ids(at)
-            async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-                await link(ids, readers, await at.card())
-                await readers.present(TAP)
-                number = at.kiosk.sale_at("mill", "left").number
+            readers = CardReaders(at.kiosk, ids)
+            await link(ids, readers, await at.card())
+            await readers.present(TAP)
+            number = at.kiosk.sale_at("mill", "left").number
         monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: None)  # Or the charge would go on.
         await town.clock.sleep(10)
         async with town_kiosk(town, "mill") as at:
@@ -103,9 +102,9 @@ async def test_a_restart_before_the_first_energy_uses_up_no_daily_limit(
         async with town_kiosk(town, "mill") as at:
             while await at.kiosk.sale(number) is not None:
                 await town.clock.sleep(1)
-            async with aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers:
-                await readers.present(TAP)
-                assert at.kiosk.sale_at("mill", "left").quote.at_most == 2_000
+            readers = CardReaders(at.kiosk, linked_ids(at))
+            await readers.present(TAP)
+            assert at.kiosk.sale_at("mill", "left").quote.at_most == 2_000
 
 
 @pytest.mark.heavy
@@ -121,17 +120,17 @@ async def test_charge_at_an_offline_site_does_not_use_up_the_daily_limit(
         open_shop(town, charger("grove", ledger=usual)),
     ):
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            async with open_shop(town, charger(ledger=usual)):
-                await link(ids, readers, await at.card())
-                await readers.present(TAP)
-                first = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
-                await first.is_charging.wait()
-            first.stop()
-            await town.clock.sleep(3_600)
-            assert not first.is_over.is_set()
-            await readers.present(msgspec.structs.replace(TAP, seller="grove"))
-            assert at.kiosk.sale_at("grove", "left").quote.at_most > 1_000
+        readers = CardReaders(at.kiosk, ids)
+        async with open_shop(town, charger(ledger=usual)):
+            await link(ids, readers, await at.card())
+            await readers.present(TAP)
+            first = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
+            await first.is_charging.wait()
+        first.stop()
+        await town.clock.sleep(3_600)
+        assert not first.is_over.is_set()
+        await readers.present(msgspec.structs.replace(TAP, seller="grove"))
+        assert at.kiosk.sale_at("grove", "left").quote.at_most > 1_000
 
 
 async def test_restarting_the_kiosk_during_a_charge_does_not_reset_the_daily_spending_limit(
@@ -144,15 +143,15 @@ async def test_restarting_the_kiosk_during_a_charge_does_not_reset_the_daily_spe
         async with town_kiosk(town, "mill", "grove") as at:
             ids = linked_ids(at)
             async with (
-                aclosing(CardReaders(at.kiosk, ids)) as readers,
                 open_shop(town, charger(ledger=usual)),
             ):
+                readers = CardReaders(at.kiosk, ids)
                 await link(ids, readers, await at.card())
                 await readers.present(msgspec.structs.replace(TAP, is_certain=True))
                 first = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
                 await first.is_charging.wait()
         async with town_kiosk(town, "mill", "grove") as at:
             await town.clock.sleep(120)
-            async with aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers:
-                with pytest.raises(RefusedError, match="daily limit"):
-                    await readers.present(msgspec.structs.replace(TAP, seller="grove"))
+            readers = CardReaders(at.kiosk, linked_ids(at))
+            with pytest.raises(RefusedError, match="daily limit"):
+                await readers.present(msgspec.structs.replace(TAP, seller="grove"))

@@ -1,6 +1,5 @@
 """A card at a station's reader pays only for the car of its owner."""
 
-from contextlib import aclosing
 from pathlib import Path
 
 import msgspec
@@ -35,21 +34,19 @@ async def test_finished_car_at_the_next_outlet_does_not_block_an_rfid_payment(
     monkeypatch.setattr(PlaceAccess, "present_s", present_s)
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, await at.card())
-            live = await at.kiosk.begin("a", await at.card(), await at.kiosk.quote("mill", "left"))
-            assert live is not None
-            await town.clock.sleep(5)
-            plugged_s["left"] = town.clock.story_s()
-            await live.is_charging.wait()
-            live.stop()
-            await live.is_over.wait()
-            await town.clock.sleep(180)
-            plugged_s["right"] = town.clock.story_s()
-            await readers.present(
-                msgspec.structs.replace(TAP, outlets=TAP.station, served=("left",))
-            )
-            assert at.kiosk.sale_at("mill", "right") is not None
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, await at.card())
+        live = await at.kiosk.begin("a", await at.card(), await at.kiosk.quote("mill", "left"))
+        assert live is not None
+        await town.clock.sleep(5)
+        plugged_s["left"] = town.clock.story_s()
+        await live.is_charging.wait()
+        live.stop()
+        await live.is_over.wait()
+        await town.clock.sleep(180)
+        plugged_s["right"] = town.clock.story_s()
+        await readers.present(msgspec.structs.replace(TAP, outlets=TAP.station, served=("left",)))
+        assert at.kiosk.sale_at("mill", "right") is not None
 
 
 @pytest.mark.parametrize("is_car", [False, True])
@@ -61,14 +58,14 @@ async def test_linked_id_starts_a_charge_despite_another_visitors_link_request(
     tap, at_left = msgspec.structs.replace(TAP, is_car=is_car), {"seller": "mill", "place": "left"}
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, owner := await at.card(), tap)
-            ids.request_link(await at.card(), **at_left, daily_limit=1)
-            await readers.present(tap)
-            sale = at.kiosk.sale_at("mill", "left")
-            assert sale is not None
-            assert sale.payer == owner
-            assert (await ids.payer_of(tap.token))[0] == owner
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, owner := await at.card(), tap)
+        ids.request_link(await at.card(), **at_left, daily_limit=1)
+        await readers.present(tap)
+        sale = at.kiosk.sale_at("mill", "left")
+        assert sale is not None
+        assert sale.payer == owner
+        assert (await ids.payer_of(tap.token))[0] == owner
 
 
 async def test_relinking_a_car_to_change_its_daily_limit_also_starts_a_charge(
@@ -79,10 +76,10 @@ async def test_relinking_a_car_to_change_its_daily_limit_also_starts_a_charge(
     car = msgspec.structs.replace(TAP, is_car=True)
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, owner := await at.card(), car)
-            await link(ids, readers, owner, car)
-            assert at.kiosk.sale_at("mill", "left") is not None
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, owner := await at.card(), car)
+        await link(ids, readers, owner, car)
+        assert at.kiosk.sale_at("mill", "left") is not None
 
 
 async def test_empty_prepaid_card_cannot_link_an_id(town: Town, tmp_path: Path) -> None:
@@ -143,18 +140,18 @@ async def test_rfid_tap_is_refused_while_it_is_unclear_which_of_two_cars_it_shou
     monkeypatch.setattr(PlaceAccess, "present_s", lambda _, name: ago_s[name])
     async with town.playing(3_000), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, await at.card())
-            both = msgspec.structs.replace(TAP, outlets=TAP.station)
-            with pytest.raises(RefusedError, match="more than one car waits"):
-                await readers.present(both)
-            if has_charged:
-                both = msgspec.structs.replace(both, served=("left",))
-            else:
-                ago_s["left"] = 3_600
-            await town.clock.sleep(QUOTE_S)
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, await at.card())
+        both = msgspec.structs.replace(TAP, outlets=TAP.station)
+        with pytest.raises(RefusedError, match="more than one car waits"):
             await readers.present(both)
-            assert at.kiosk.sale_at("mill", "right") is not None
+        if has_charged:
+            both = msgspec.structs.replace(both, served=("left",))
+        else:
+            ago_s["left"] = 3_600
+        await town.clock.sleep(QUOTE_S)
+        await readers.present(both)
+        assert at.kiosk.sale_at("mill", "right") is not None
 
 
 async def test_second_rfid_tap_stops_the_charge_after_30_seconds_but_not_after_5(
@@ -164,15 +161,15 @@ async def test_second_rfid_tap_stops_the_charge_after_30_seconds_but_not_after_5
     monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     async with town.playing(3_000), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, await at.card())
-            await town.clock.sleep(60)
-            await readers.present(TAP)
-            live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
-            for after_s, is_stopped in ((5, False), (25, True)):
-                await town.clock.sleep(after_s)
-                effect = await readers.present(msgspec.structs.replace(TAP, outlets=()))
-                assert (effect, live.is_stopped.is_set()) == ("is in use", is_stopped)
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, await at.card())
+        await town.clock.sleep(60)
+        await readers.present(TAP)
+        live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
+        for after_s, is_stopped in ((5, False), (25, True)):
+            await town.clock.sleep(after_s)
+            effect = await readers.present(msgspec.structs.replace(TAP, outlets=()))
+            assert (effect, live.is_stopped.is_set()) == ("is in use", is_stopped)
 
 
 async def test_autocharge_starts_although_the_cached_quote_predates_the_plug_in(
@@ -184,13 +181,13 @@ async def test_autocharge_starts_although_the_cached_quote_predates_the_plug_in(
     car = msgspec.structs.replace(TAP, is_car=True, is_certain=True)
     async with town.playing(3_000), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, await at.card(), car)
-            await town.clock.sleep(60)
-            await at.kiosk.quote("mill", "left")
-            plugged.append(1)
-            await readers.present(car)
-            assert at.kiosk.sale_at("mill", "left") is not None
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, await at.card(), car)
+        await town.clock.sleep(60)
+        await at.kiosk.quote("mill", "left")
+        plugged.append(1)
+        await readers.present(car)
+        assert at.kiosk.sale_at("mill", "left") is not None
 
 
 async def test_typing_the_prepaid_cards_code_on_any_phone_shows_a_charge_started_by_rfid(
@@ -206,13 +203,13 @@ async def test_typing_the_prepaid_cards_code_on_any_phone_shows_a_charge_started
         phone_of(settings) as phone,
     ):
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            code = await at.cards.issue(GRANT)
-            await link(ids, readers, await at.cards.find(code))
-            await readers.present(TAP)
-            live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
-            await live.is_charging.wait()
-            assert "If this is your car" in await phone.load("/at/mill/left")
-            assert "pays for no car at mill" in await phone.tap(code=await at.cards.issue(GRANT))
-            await phone.load("/at/mill/left")
-            assert "Stop" in await phone.tap(code=code)
+        readers = CardReaders(at.kiosk, ids)
+        code = await at.cards.issue(GRANT)
+        await link(ids, readers, await at.cards.find(code))
+        await readers.present(TAP)
+        live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
+        await live.is_charging.wait()
+        assert "If this is your car" in await phone.load("/at/mill/left")
+        assert "pays for no car at mill" in await phone.tap(code=await at.cards.issue(GRANT))
+        await phone.load("/at/mill/left")
+        assert "Stop" in await phone.tap(code=code)

@@ -1,7 +1,6 @@
 """Whoever pays for an outlet gets it, and a charge goes on while its cable is in."""
 
 import re
-from contextlib import aclosing
 from pathlib import Path
 
 import msgspec
@@ -89,18 +88,18 @@ async def test_autocharge_takes_over_when_another_payers_charge_stops(
     car = msgspec.structs.replace(TAP, is_car=True)
     async with town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, owner := await at.card(), car)
-            stranger = await pay(at, "stranger")
-            await plug(shop)
-            await readers.present(with_cables(shop, car, outlets=(), is_certain=True))
-            await town.clock.sleep(120)
-            stranger.stop()
-            await stranger.is_over.wait()
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, owner := await at.card(), car)
+        stranger = await pay(at, "stranger")
+        await plug(shop)
+        await readers.present(with_cables(shop, car, outlets=(), is_certain=True))
+        await town.clock.sleep(120)
+        stranger.stop()
+        await stranger.is_over.wait()
 
-            (live,) = at.kiosk._live.values()
-            await until_charging(at, live)
-            assert live.sale.payer == owner
+        (live,) = at.kiosk._live.values()
+        await until_charging(at, live)
+        assert live.sale.payer == owner
 
 
 async def test_rfid_tap_before_plug_in_is_refused_and_the_next_pays_for_its_own_car(
@@ -129,19 +128,19 @@ async def test_autocharge_takeover_does_not_inherit_the_other_payers_limit_or_pr
     car = msgspec.structs.replace(TAP, is_car=True)
     async with town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, await at.card(), car)
-            stranger = await pay(at, "stranger")
-            await plug(shop)
-            await until_charging(at, stranger)
-            his = msgspec.structs.replace(stranger.sale.quote, at_most=1, tariff=tariff(energy=1))
-            stranger.sale = msgspec.structs.replace(stranger.sale, quote=his)
-            await readers.present(with_cables(shop, car, outlets=(), is_certain=True))
-            (live,) = (each for each in at.kiosk._live.values() if each is not stranger)
-            assert live.sale.quote.at_most == 2_000  # The daily limit.
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, await at.card(), car)
+        stranger = await pay(at, "stranger")
+        await plug(shop)
+        await until_charging(at, stranger)
+        his = msgspec.structs.replace(stranger.sale.quote, at_most=1, tariff=tariff(energy=1))
+        stranger.sale = msgspec.structs.replace(stranger.sale, quote=his)
+        await readers.present(with_cables(shop, car, outlets=(), is_certain=True))
+        (live,) = (each for each in at.kiosk._live.values() if each is not stranger)
+        assert live.sale.quote.at_most == 2_000  # The daily limit.
 
-            stranger.stop()
-            await until_charging(at, live)
+        stranger.stop()
+        await until_charging(at, live)
 
 
 async def test_rfid_card_can_pay_after_another_payers_short_charge_at_the_outlet(
@@ -150,19 +149,19 @@ async def test_rfid_card_can_pay_after_another_payers_short_charge_at_the_outlet
     """The other payer is far away, and stops before the driver taps the card."""
     async with town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
-        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
-            await link(ids, readers, owner := await at.card())
-            stranger = await pay(at, "stranger")
-            await town.clock.sleep(5)
-            await plug(shop)
-            await until_charging(at, stranger)
-            stranger.stop()
-            await stranger.is_over.wait()
+        readers = CardReaders(at.kiosk, ids)
+        await link(ids, readers, owner := await at.card())
+        stranger = await pay(at, "stranger")
+        await town.clock.sleep(5)
+        await plug(shop)
+        await until_charging(at, stranger)
+        stranger.stop()
+        await stranger.is_over.wait()
 
-            await readers.present(msgspec.structs.replace(TAP, served=("left",)))
-            (live,) = at.kiosk._live.values()
-            await until_charging(at, live)
-            assert live.sale.payer == owner
+        await readers.present(msgspec.structs.replace(TAP, served=("left",)))
+        (live,) = at.kiosk._live.values()
+        await until_charging(at, live)
+        assert live.sale.payer == owner
 
 
 async def test_charge_paused_by_an_outage_waits_while_another_visitor_is_buying_its_outlet(
