@@ -55,14 +55,15 @@ class UnavailableError(TanglewayError):
     """Something needed is unavailable; the same request may succeed later.
 
     Args:
-        message: One sentence that says what is unavailable and what to do.
+        message: One sentence that says what is unavailable and what to do, or a record whose
+            `str` is that sentence.
         retry_after_s: When to try again, if that is known. [s]
     """
 
     exit_code: ClassVar[int] = 3
     """The exit code of a command that fails with this error."""
 
-    def __init__(self, message: str, *, retry_after_s: float | None = None) -> None:
+    def __init__(self, message: object, *, retry_after_s: float | None = None) -> None:
         super().__init__(message)
         self.retry_after_s = retry_after_s
 

@@ -34,7 +34,7 @@ from ledger_core import (
     format_sum,
 )
 from parking_agent.car_parks.occupancy import OccupancyLog
-from parking_agent.closures import TURNED_AWAY as TURNED_AWAY, closure_of, resume_command
+from parking_agent.closures import Closure, closure_of, resume_command
 from parking_agent.drivers import GateDriver
 from parking_agent.drivers.sensing import last_value_of
 from parking_agent.gantries.gantry import GantrySeller
@@ -98,8 +98,8 @@ time."""
 class OperatedSite(Protocol):
     """The part of a car park's or toll gate's seller that an operator controls."""
 
-    turned_away: str
-    """The reason why nobody can enter, in one sentence for drivers; empty if everybody can."""
+    closure: Closure | None
+    """Why nobody can enter; None if everybody can."""
 
     @property
     def gates(self) -> Mapping[str, GateDriver]:
@@ -310,7 +310,7 @@ class OperatorConsole:
 
     def _set_standing(self, standing: SiteStanding, reason: str = "") -> None:
         self.standing = standing
-        self._site.turned_away = closure_of(standing, reason, seller=self._name)
+        self._site.closure = closure_of(standing, reason, seller=self._name)
         if standing is SiteStanding.ALL_OPEN:
             self.held.begin(self._site.gates)
 

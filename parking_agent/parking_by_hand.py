@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from ledger_core import InputError, format_money
 from parking_agent.car_parks.staff_list import ToCheck
 from parking_agent.car_parks.stays import ParkedCar
+from parking_agent.closures import Closure
 from parking_agent.drivers import GateDriver
 from parking_agent.operator_commands import EVERYBODY, Verb, check_barrier
 from parking_agent.parking_seller import ParkingSeller
@@ -22,13 +23,13 @@ class ParkingByHand:
         self._backend = seller
 
     @property
-    def turned_away(self) -> str:
-        """The reason why nobody can enter, in one sentence for drivers; empty if everybody can."""
-        return self._backend.turned_away
+    def closure(self) -> Closure | None:
+        """Why nobody can enter; None if everybody can."""
+        return self._backend.closure
 
-    @turned_away.setter
-    def turned_away(self, why: str) -> None:
-        self._backend.turned_away = why
+    @closure.setter
+    def closure(self, closure: Closure | None) -> None:
+        self._backend.closure = closure
 
     @property
     def gates(self) -> Mapping[str, GateDriver]:

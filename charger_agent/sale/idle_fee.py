@@ -18,12 +18,12 @@ from charger_agent.sale.between_bills import SAVE_S, BetweenBills
 from charger_agent.sale.outlet_switch import OutletSwitch
 from charger_agent.suspicions import TroubleKind
 from charger_agent.visit import CarEvent, ChargingVisit, OutletTrouble, Stage
-from tangleway.negotiation import Cause, CodedReason, StopReason, cause_of, without_cause
+from tangleway.negotiation import Cause, Explanation, StopReason, cause_of
 from tangleway.runtime import Clock, DeliveryOverError, PlaceAccess
 
-CAR_TAKES_NOTHING = CodedReason("the car takes no more power", Cause.CAR_RESTS)
+CAR_TAKES_NOTHING = Explanation("the car takes no more power", Cause.CAR_RESTS)
 
-METER_STOPPED = CodedReason("the charger's meter is not counting", Cause.METER_STOPPED)
+METER_STOPPED = Explanation("the charger's meter is not counting", Cause.METER_STOPPED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +102,7 @@ class IdleFee:
         else:
             visit.obstacle = visit.obstacle or fault
             why = StopReason.FAULT
-            visit.trouble = OutletTrouble(without_cause(visit.obstacle), TroubleKind.NO_POWER)
+            visit.trouble = OutletTrouble(str(visit.obstacle), TroubleKind.NO_POWER)
         if not visit.agreed.goes_on:
             raise DeliveryOverError(visit.obstacle, why=why)
 

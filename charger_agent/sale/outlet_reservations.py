@@ -81,7 +81,7 @@ class OutletReservations:
             outlet.reserve(terms.dialogue, until_s=kept_until_s(self._clock, terms))
         except PlaceTakenError as error:
             del self.plug_ins[terms.dialogue]
-            return Refusal.of(str(error))
+            return Refusal.of(error)
 
         self.shorten(outlet)
         self.since_s.setdefault(terms.dialogue, self._clock.story_s())

@@ -205,12 +205,12 @@ def _why_no_offer(site: RunningSite, visit: ChargingVisit) -> str:
     if not power.limit_w(name) and power.is_full(visit):
         return "the car had stopped charging, so others have its share until its next probe"
     if not (visit.is_on and power.limit_w(name)):
-        return visit.obstacle or "the outlet has no power limit above 0 W yet"
+        return str(visit.obstacle) or "the outlet has no power limit above 0 W yet"
     runs_session = getattr(site.seller.drivers[name], "runs_session", None)
     if runs_session is not None and not runs_session(session_token(visit.terms.dialogue)):
         return "the charger has no transaction for the car"
     if name in power.stations and power.stations[name].withholds_power:
-        return visit.obstacle or "the station withholds the power"
+        return str(visit.obstacle) or "the station withholds the power"
     return ""
 
 
@@ -266,9 +266,9 @@ def _sold_state(
     elif delivered_wh(sale) and (no_offer := _why_no_offer(site, visit)):
         why = no_offer
     elif delivered_wh(sale):
-        return OutletCondition.CAR_IDLE, visit.obstacle or "the car takes no power"
+        return OutletCondition.CAR_IDLE, str(visit.obstacle) or "the car takes no power"
     else:
-        why = visit.obstacle or "the car has taken no power yet"
+        why = str(visit.obstacle) or "the car has taken no power yet"
     return OutletCondition.WAITING, why
 
 

@@ -99,11 +99,7 @@ class BarrierRequests:
     def _open_entry_again(self, call: Cfp) -> Opening | None:
         """Open the entry for a driver whose opening another car has taken."""
         parked = self._site.stays.find(call.stay) if call.stay else None
-        if (
-            parked is None
-            or not self._barriers.way_in.may_open_again(parked)
-            or self._site.turned_away
-        ):
+        if parked is None or not self._barriers.way_in.may_open_again(parked) or self._site.closure:
             return None
         is_checked = call.car is not None and call.car.plate_checksum is not None
 

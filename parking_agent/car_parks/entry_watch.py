@@ -13,7 +13,7 @@ from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S, MISSED_MAX
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.car_parks.stays import ParkedCar
-from tangleway.negotiation import Cause, cause_of
+from tangleway.negotiation import Cause
 
 WAIT_MAX_S = S_PER_HOUR
 """No driver waits longer at a shut entry: a sensor that still detects a car is stuck. [real s]"""
@@ -54,7 +54,8 @@ class EntryWatch:
             shut_s = (self._site.now_us() - barriers.entry_closes_us) / US_PER_S
             if shut_s > WAIT_MAX_S:
                 return False
-            is_held_open = cause_of(self._site.turned_away) is Cause.EMERGENCY
+            closure = self._site.closure
+            is_held_open = closure is not None and closure.reason.cause is Cause.EMERGENCY
             is_shut = shut_s > DRIVE_OFF_S and not (is_held_open or await reports_open(gate))
             await self._site.clock.sleep(SENSOR_POLL_INTERVAL_S)
         return is_shut and is_there is not None

@@ -89,8 +89,8 @@ class ParkingOffers:
         self._site.access.expire(self._site.car_park.bays.values(), self._site.clock.story_s())
 
         if call.needs.is_at_entry:
-            if self._site.turned_away:
-                return Refusal.of(self._site.turned_away)
+            if self._site.closure:
+                return Refusal.of(self._site.closure.reason)
             return ENTRY_STAYS_SHUT
         if call.needs.place == PAID_LATER:
             return self._quote_promise(memory, call, counter)
@@ -99,8 +99,8 @@ class ParkingOffers:
             return self._quote_inside(car_or_refusal, memory, call, counter=counter)
         if isinstance(car_or_refusal, Refusal):
             return car_or_refusal
-        if self._site.turned_away:
-            return Refusal.of(self._site.turned_away)
+        if self._site.closure:
+            return Refusal.of(self._site.closure.reason)
         if outage := self._barriers.connections.outage(self._barriers.entry):
             return Refusal(f"the entry is out of service: {outage}", Cause.DEVICE_FAULT)
 
@@ -266,8 +266,8 @@ class ParkingOffers:
         """
         if self._site.sales.get(terms.dialogue).quoted is not None:
             return self._billing.why_outdated(terms)
-        if self._site.turned_away and not self._site.stays.of_dialogue(terms.dialogue):
-            return Refusal.of(self._site.turned_away)
+        if self._site.closure and not self._site.stays.of_dialogue(terms.dialogue):
+            return Refusal.of(self._site.closure.reason)
         bay = self._site.car_park.bays.get(terms.bay)
         if bay is None:
             return Refusal(f"bay {terms.place!r} no longer exists", Cause.NO_SUCH_PLACE)
@@ -276,7 +276,7 @@ class ParkingOffers:
         try:
             bay.reserve(terms.dialogue, until_s=kept_until_s(self._site.clock, terms))
         except PlaceTakenError as error:
-            return Refusal.of(str(error))
+            return Refusal.of(error)
         self._site.access.keep_briefly(bay)
         sale = self._site.sales.open(terms.dialogue)
         if sale.reserved_at_s is None:

@@ -16,6 +16,7 @@ from parking_agent.car_parks.bay_sensors import BaySensors
 from parking_agent.car_parks.sales import ParkingSales
 from parking_agent.car_parks.staff_list import StaffList, ToCheck
 from parking_agent.car_parks.stays import AntiPassback, ParkedCar, StayBook
+from parking_agent.closures import Closure
 from parking_agent.settings import ParkingSettings
 from tangleway.negotiation import UNKNOWN_STAY
 from tangleway.pricing import BuyerPrices
@@ -57,8 +58,8 @@ class ParkingSite:
         self.sales = ParkingSales()
         self.staff_list = StaffList(self.stays)
         self.inside = AntiPassback(settings.passback)
-        self.turned_away = ""
-        """The reason why nobody can enter, in one sentence for drivers; empty if everybody can."""
+        self.closure: Closure | None = None
+        """Why nobody can enter; None if everybody can."""
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def end_tasks(self) -> None:

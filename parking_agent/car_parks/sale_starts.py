@@ -17,11 +17,12 @@ from tangleway.negotiation import (
     UNKNOWN_STAY,
     Cause,
     Cfp,
-    CodedReason,
     DialogueState,
+    Explanation,
     ParkedTime,
     StopReason,
     Terms,
+    explain,
 )
 from tangleway.runtime import DeliveryOverError, DriverError, PlaceState, check_arrival
 
@@ -60,14 +61,14 @@ class SaleStarts:
         if self._site.sales.get(memory.dialogue).quoted is not None:
             # The car is inside. A refusal at this point still costs it no fee.
             if refusal := self._billing.why_outdated(memory.terms):
-                raise PassbackError(refusal.coded_reason)
+                raise PassbackError(explain(refusal))
             return
         if memory.terms.place == NO_BAY:
             raise PassbackError(
-                CodedReason("the car park has restarted: ask again", Cause.ASK_AGAIN)
+                Explanation("the car park has restarted: ask again", Cause.ASK_AGAIN)
             )
-        if self._site.turned_away:
-            raise SiteClosedError(self._site.turned_away)
+        if self._site.closure:
+            raise SiteClosedError(self._site.closure.reason)
 
         if (call := memory.call) is not None:
             check_arrival(
@@ -98,7 +99,7 @@ class SaleStarts:
             raise PassbackError(CAR_IN_FRONT)
         if not self._departures.end_earlier_stays(plate):
             raise PassbackError(
-                CodedReason(
+                Explanation(
                     "this car already has a stay here: pay for it, or call the staff",
                     Cause.HAS_STAY,
                 )
@@ -152,7 +153,7 @@ class SaleStarts:
                 is_taken = saved.is_in or own is not None
             if is_taken or name == UNKNOWN_STAY:
                 raise DeliveryOverError(
-                    CodedReason("this id is in use: ask again", Cause.ASK_AGAIN),
+                    Explanation("this id is in use: ask again", Cause.ASK_AGAIN),
                     why=StopReason.LOCAL,
                 )
 
@@ -160,7 +161,7 @@ class SaleStarts:
         """Let a new dialogue take over the billing of a car that has entered, and return it."""
         parked, debt = self._site.sales.quoted(terms.dialogue)
         if refusal := self._billing.why_outdated(terms):
-            raise DeliveryOverError(refusal.coded_reason, why=StopReason.LOCAL)
+            raise DeliveryOverError(explain(refusal), why=StopReason.LOCAL)
 
         if not terms.is_paid_later:
             self._departures.resume_if_presumed_gone(parked)

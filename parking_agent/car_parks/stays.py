@@ -28,15 +28,15 @@ from parking_agent.plates import Plate
 from parking_agent.policy import FREE, LATE_S
 from tangleway.negotiation import (
     PAID_LATER as PAID_LATER,
+    AnyReason,
     Cause,
-    CodedReason,
     ElementKind,
+    Explanation,
     State,
     Tariff,
     Terms,
     Usage,
     beyond,
-    without_cause,
 )
 from tangleway.negotiation.long_tariffs import LongTariff, for_agreement, joined, with_credit
 from tangleway.negotiation.messages import NO_BAY as NO_BAY
@@ -44,7 +44,7 @@ from tangleway.runtime import Journal, JournalNotes
 
 # --- cars inside
 
-NOT_ENTERED = CodedReason(
+NOT_ENTERED = Explanation(
     "this car has not entered: check which car is at the exit", Cause.NOT_ENTERED
 )
 """The refusal of an unrecorded car under hard anti-passback."""
@@ -131,10 +131,10 @@ class AntiPassback:
             "exits_without_entry": self.exits_without_entry,
         }
 
-    def _raise_if_passback_is_hard(self, complaint: str) -> str:
+    def _raise_if_passback_is_hard(self, complaint: AnyReason) -> str:
         if self._rule is Passback.HARD:
             raise PassbackError(complaint)
-        return without_cause(complaint)
+        return str(complaint)
 
 
 # --- payments and debts of each car

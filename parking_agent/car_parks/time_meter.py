@@ -12,7 +12,7 @@ from parking_agent.car_parks.bays import ParkingVisit
 from parking_agent.car_parks.parking_offers import WAY_OUT_S
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
-from tangleway.negotiation import Cause, CodedReason, Reading, StopReason, Terms
+from tangleway.negotiation import Cause, Explanation, Reading, StopReason, Terms
 from tangleway.runtime import DeliveryOverError, DriverSilentError
 
 
@@ -126,7 +126,7 @@ class TimeMeter:
             raise DriverSilentError(f"no car has entered for bay {terms.place!r}")
         if visit.parked.has_left and not visit.is_late_payment:
             raise DeliveryOverError(
-                CodedReason("staff have let this car out", Cause.LET_OUT), why=StopReason.LOCAL
+                Explanation("staff have let this car out", Cause.LET_OUT), why=StopReason.LOCAL
             )
         return visit
 

@@ -19,7 +19,7 @@ from parking_agent.errors import PassbackError
 from parking_agent.plates import Plate
 from tangleway.alerts.kinds.barriers import SENSOR_FAULT
 from tangleway.alerts.problem import Problem
-from tangleway.negotiation import Cause, CodedReason
+from tangleway.negotiation import Cause, Explanation
 from tangleway.runtime import DevicePorts, DriverError
 
 ENTRY_AGAIN_S = 900
@@ -31,7 +31,7 @@ STRANGER_S = 900
 UNSEEN_MAX = 3
 """Number of consecutive missed cars at which the entry's sensor is reported as possibly faulty."""
 
-CAR_IN_FRONT = CodedReason(
+CAR_IN_FRONT = Explanation(
     "the car in front has a parking session already: let it pass, then drive up to the barrier",
     Cause.NO_CAR_AT_BARRIER,
 )
@@ -119,7 +119,7 @@ class WayIn:
             return stranger
         self._undetected_cars += 1
         raise PassbackError(
-            CodedReason(
+            Explanation(
                 "the sensor at the entry detects no car: drive up to the barrier",
                 Cause.NO_CAR_AT_BARRIER,
             )

@@ -29,7 +29,7 @@ from parking_agent.barriers import (
     simulate_departure,
 )
 from parking_agent.cameras import Cameras
-from parking_agent.closures import closure_alert
+from parking_agent.closures import Closure
 from parking_agent.drivers import GateDriver
 from parking_agent.errors import SiteClosedError, UnknownCrossingError
 from parking_agent.first_car import FirstCarCheck
@@ -238,8 +238,8 @@ class TollGateSeller(TollSeller):
         self._latest_toll: Terms | None = None  # None after an opening by hand.
         self._reopening: asyncio.Task[None] | None = None
         self._by_hand = 0  # The number of cars that an operator has let through.
-        self.turned_away = ""
-        """The reason why nobody can pass, in one sentence for drivers; empty if everybody can."""
+        self.closure: Closure | None = None
+        """Why nobody can pass; None if everybody can."""
         self.held: HeldOpen | None = None
         """The barrier, if an operator holds it open."""
 
@@ -281,7 +281,7 @@ class TollGateSeller(TollSeller):
         trouble = self._connections.trouble(self._driver) or self._stuck_cars.faults.get(BARRIER)
         faults = Faults()
         faults.add(BARRIER, trouble, self._cameras.faults.get(BARRIER))
-        faults.add("site", closure_alert(self.turned_away))
+        faults.add("site", self.closure.alert if self.closure else None)
         return Faults(faults, self._prices.problems, self.held.faults if self.held else {})
 
     @property
@@ -364,14 +364,14 @@ class TollGateSeller(TollSeller):
         if plate is None or toll is None:
             return None
         is_same_payer = toll.buyer == memory.partner
-        if not is_same_payer or self.turned_away:
+        if not is_same_payer or self.closure:
             return None
         self._open_soon(plate)
         return Opening.ENTRY
 
     def _is_free(self, buyer: bytes, call: Cfp, *, arrival_us: int) -> bool:
         """Return whether the gate is in service, and its public toll of 0 applies to a request."""
-        is_closed = self.turned_away or self._connections.outage(self._driver)
+        is_closed = self.closure or self._connections.outage(self._driver)
         if call.service is not self.service or is_closed:
             return False
         if self._ahead_s(arrival_us) > AHEAD_S_MAX:
@@ -420,8 +420,8 @@ class TollGateSeller(TollSeller):
         """Return the price for the vehicle's class at its arrival; it cannot be negotiated."""
         if call.service is not self.service:
             return Refusal(f"this gate does not sell {call.service}")
-        if self.turned_away:
-            return Refusal.of(self.turned_away)
+        if self.closure:
+            return Refusal.of(self.closure.reason)
         if outage := self._connections.outage(self._driver):
             return Refusal(f"the gate is out of service: {outage}", Cause.DEVICE_FAULT)
         if counter is not None:
@@ -535,8 +535,8 @@ class TollGateSeller(TollSeller):
             EarlyArrivalError: The car was offered the price of a later hour.
             RefusedError: The debt in the offer was paid meanwhile.
         """
-        if self.turned_away:
-            raise SiteClosedError(self.turned_away)
+        if self.closure:
+            raise SiteClosedError(self.closure.reason)
         if memory.call is not None:
             needs = memory.call.needs
             check_arrival(

@@ -31,7 +31,7 @@ def without_subject(problem: str, about: str) -> str:
     "'relay' is offline"
     """
     if "'" not in problem and '"' not in problem:
-        return str.__str__(problem)  # msgspec encodes no subclass, such as `CodedReason`.
+        return problem
     by_name = f"(?:outlet|gate|barrier|lane|bay) {re.escape(repr(about))}"
     only_one = f"{re.escape(about)} '[^']*'"  # A toll gate's barrier is just called `gate`.
     name = f"(?:{by_name}|{only_one})" if about else by_name

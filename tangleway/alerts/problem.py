@@ -44,5 +44,5 @@ class Problem:
 
 def quoted(text: str, kind: str = GENERAL, severity: Severity = Severity.URGENT) -> Problem:
     """Convert the sentence of a driver, an error or an old recording. Nothing else parses one."""
-    cause, remedy = cause_and_remedy(str.__str__(text))  # msgspec encodes no subclass of `str`.
+    cause, remedy = cause_and_remedy(text)
     return Problem(kind=kind, severity=severity, cause=cause, remedy=remedy)

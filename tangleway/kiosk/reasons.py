@@ -16,7 +16,7 @@ from tangleway.buying import (
     SellerUnavailableError,
 )
 from tangleway.kiosk.uncoded_reasons import obstacle_in, reason_named_in
-from tangleway.negotiation import Cause, Ending, StopReason, cause_of
+from tangleway.negotiation import AnyReason, Cause, Ending, StopReason, cause_of
 
 
 def translatable(text: str) -> str:
@@ -233,7 +233,7 @@ WITH_POWER = frozenset({Reason.CAR_IDLE, Reason.METER_STOPPED})
 _BY_SENTENCE = {each.value: each for each in Reason}
 
 
-def reason_of(why: TanglewayError | str, *, stopped: str = "") -> Reason | None:
+def reason_of(why: TanglewayError | AnyReason, *, stopped: str = "") -> Reason | None:
     """Return the `Reason` for an error, or for the sentence of an ended sale; None if unknown.
 
     Args:

@@ -11,7 +11,8 @@ from tangleway.negotiation.messages import (
     ENTRY_OPENS,
     PAY_LATER,
     WAY_IS_FREE,
-    CodedReason,
+    AnyReason,
+    Explanation,
     StopReason,
 )
 
@@ -92,15 +93,11 @@ BY_OPENING: dict[str, Ending] = {
 """The meaning of each `Opening`. A seller's backend may also answer with its value."""
 
 
-class PlaceTakenReason(CodedReason):
-    """A seller's sentence, in any wording, that means `Ending.PLACE_TAKEN`."""
-
-
-def ending_to_send(refusal: str) -> Ending:
+def ending_to_send(refusal: AnyReason) -> Ending:
     """Return the code that a seller sends beside the refusal of its backend."""
-    if isinstance(refusal, PlaceTakenReason):
+    if Explanation.of(refusal).is_place_taken:
         return Ending.PLACE_TAKEN
-    return BY_OPENING.get(refusal, Ending.OTHER)
+    return BY_OPENING.get(str(refusal), Ending.OTHER)
 
 
 def means_complete(code: StopReason | None) -> bool:

@@ -9,7 +9,7 @@ from msgspec import UNSET, UnsetType
 from tangleway.negotiation.endings import BY_OPENING, Ending
 from tangleway.negotiation.messages import (
     Cause,
-    CodedReason,
+    Explanation,
     Message,
     ReasonDetail,
     Reject,
@@ -26,18 +26,18 @@ def cause_received(code: str | UnsetType) -> Cause | None:
     return Cause(code) if code and code in list(Cause) else None
 
 
-def reason_received(body: Message) -> CodedReason:
+def reason_received(body: Message) -> Explanation:
     """Return the reason in a seller's message, with its codes; empty if the message has none."""
     sentence = getattr(body, "reason", "")
     cause = cause_received(getattr(body, "cause", UNSET))
-    return CodedReason(sentence, cause, _detail_received(getattr(body, "detail", UNSET), sentence))
+    return Explanation(sentence, cause, _detail_received(getattr(body, "detail", UNSET), sentence))
 
 
-def rejection_received(body: Reject) -> CodedReason:
+def rejection_received(body: Reject) -> Explanation:
     """Return why a buyer rejects an offer. The only cause that it may claim is `NO_MONEY`."""
     lacks_money = body.cause == Cause.NO_MONEY if body.cause else means_no_money(body.reason)
     cause = Cause.NO_MONEY if lacks_money else None
-    return CodedReason(body.reason, cause, _detail_received(body.detail, body.reason))
+    return Explanation(body.reason, cause, _detail_received(body.detail, body.reason))
 
 
 def ending_received(code: str, sentence: str, why: StopReason | None) -> Ending:

@@ -3,14 +3,11 @@
 from dataclasses import KW_ONLY, dataclass
 from typing import Self
 
-from tangleway.negotiation.endings import PlaceTakenReason
 from tangleway.negotiation.messages import (
     PAY_LATER,
     Cause,
-    CodedReason,
-    cause_of,
-    detail_of,
-    without_cause,
+    Explanation,
+    ReasonDetail,
 )
 
 
@@ -25,21 +22,26 @@ class Refusal:
     _: KW_ONLY
     is_place_taken: bool = False
     """Whether another account uses the place that the buyer has named, or pays for its car."""
+    detail: ReasonDetail | None = None
+    """A particular reason on which the buyer's agent acts. Your own seller needs none."""
 
     @classmethod
-    def of(cls, reason: str) -> Self:
-        """Return the refusal for a sentence that may carry codes, such as the text of an error."""
-        is_place_taken = isinstance(reason, PlaceTakenReason)
-        return cls(without_cause(reason), cause_of(reason), is_place_taken=is_place_taken)
+    def of(cls, reason: object) -> Self:
+        """Return the refusal for an `Explanation`, an error or a sentence."""
+        why = Explanation.of(reason)
+        return cls(why.sentence, why.cause, is_place_taken=why.is_place_taken, detail=why.detail)
 
     @property
     def coded_reason(self) -> str:
-        """The sentence with its codes, as negotiations and errors take it."""
-        if self.is_place_taken:
-            return PlaceTakenReason(self.reason, self.cause)
-        if self.cause is None:
-            return self.reason
-        return CodedReason(self.reason, self.cause, detail_of(self.reason))
+        """The same as `reason`."""
+        return self.reason
+
+
+def explain(refusal: Refusal) -> Explanation:
+    """Return a refusal's sentence with its codes, as negotiations and errors take it."""
+    return Explanation(
+        refusal.reason, refusal.cause, refusal.detail, is_place_taken=refusal.is_place_taken
+    )
 
 
 def checked_refusal(refusal: Refusal, *, source: str) -> Refusal:

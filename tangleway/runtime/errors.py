@@ -45,7 +45,7 @@ from ledger_core import (
     UnavailableError,
     Verdict,
 )
-from tangleway.negotiation import StopReason
+from tangleway.negotiation import AnyReason, StopReason
 from tangleway.settings import EndpointError as EndpointError
 
 if TYPE_CHECKING:
@@ -114,7 +114,7 @@ class DeviceFailedError(UnavailableError):
     """
 
     def __init__(
-        self, message: str, *, retry_after_s: float | None = None, says_why: bool = False
+        self, message: AnyReason, *, retry_after_s: float | None = None, says_why: bool = False
     ) -> None:
         super().__init__(message, retry_after_s=retry_after_s)
         self.says_why = says_why
@@ -139,7 +139,7 @@ class DeliveryOverError(RefusedError):
         why: The reason as a code.
     """
 
-    def __init__(self, sentence: str, *, why: StopReason = StopReason.CABLE) -> None:
+    def __init__(self, sentence: AnyReason, *, why: StopReason = StopReason.CABLE) -> None:
         super().__init__(sentence)
         self.why = why
 

@@ -150,7 +150,7 @@ def test_a_closed_site_lets_nobody_in_and_everybody_out():
 
     bench = play(car("anna", 40), car("ben", 20, after_s=60), script=scenario)
     assert len(bench.bills) >= 1
-    assert bench.backend.turned_away == ""
+    assert bench.backend.closure is None
 
 
 def test_emergency_opens_all_barriers_although_the_node_is_offline():

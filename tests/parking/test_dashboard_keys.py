@@ -108,14 +108,14 @@ async def test_opening_all_barriers_needs_a_confirmation_and_names_those_that_st
             await pilot.press("O")
             await sees(app, "Open ALL barriers of square")
             await pilot.press("escape")
-            assert not seller.turned_away
+            assert not seller.closure
 
             await pilot.press("O", "enter")
             await sees(app, "NOT ALL BARRIERS ARE OPEN", "ALL OPEN, not selling", "exit held open")
             await pilot.press("c")
             await sees(app, "Resume selling at square?")
             await confirm(pilot)
-            assert not seller.turned_away
+            assert not seller.closure
 
 
 async def test_barrier_that_does_not_open_keeps_the_dialog_open_and_shows_why(tmp_path):
@@ -143,7 +143,7 @@ async def test_toll_gate_dashboard_shows_prices_and_has_no_shortcuts_for_parked_
             await confirm(pilot, "ice")
             await sees(app, "CLOSED by staff", "c Resume", "close (ice)")
         assert seller.gates["gate"].pulses == 1
-        assert seller.turned_away
+        assert seller.closure
 
 
 async def test_dashboard_keeps_the_last_values_of_a_stopped_seller_and_shows_their_time(tmp_path):

@@ -67,7 +67,7 @@ async def test_visitor_chooses_the_vehicle_class_and_pays_once_despite_a_repeate
 
 async def test_visitors_see_that_a_gate_is_closed_but_not_the_staffs_reason(bridge, tmp_path):
     town, shop = bridge
-    shop.backend.turned_away = closure_of(SiteStanding.CLOSED, "flood", seller="bridge")
+    shop.backend.closure = closure_of(SiteStanding.CLOSED, "flood", seller="bridge")
     async with (
         town_kiosk(town, "gate") as at,
         at.phones(tmp_path) as settings,

@@ -7,15 +7,14 @@ from tangleway.negotiation import (
     WAY_IS_FREE,
     Cancel,
     Cause,
-    CodedReason,
     DialogueState,
     Ending,
+    Explanation,
     Failure,
     Refuse,
     StopReason,
     unseal,
 )
-from tangleway.negotiation.endings import PlaceTakenReason
 from tangleway.negotiation.messages import ENTRY_OPENS, PAY_LATER, ReasonDetail, only_asked
 from tangleway.runtime import PlaceTakenError
 from tests.support.dialogues.cast import CALL
@@ -45,8 +44,8 @@ def answer(scene: Transcript, happening: Happening, *, reads_codes: bool = True)
 @pytest.mark.parametrize(
     ("reason", "ending"),
     [
-        (PlaceTakenReason("somebody is here"), "place_taken"),
-        (str(PlaceTakenError(PlaceTakenReason("somebody is here"))), "place_taken"),
+        (Explanation("somebody is here", is_place_taken=True), "place_taken"),
+        (PlaceTakenError(Explanation("somebody is here", is_place_taken=True)), "place_taken"),
         (WAY_IS_FREE, "exit_is_free"),
         (PAY_LATER, "pays_later"),
         (ENTRY_OPENS, "entry_opens"),
@@ -90,7 +89,7 @@ def test_buyer_interprets_the_reason_text_only_if_the_message_has_no_code(
     [(called_seller, "declined"), (accepted_seller, "declined"), (delivering_seller, "stop")],
 )
 def test_machine_readable_cause_is_added_to_a_refusal_only_for_buyers_that_support_it(scene, does):
-    happening = Does(does, CodedReason("all bays are taken", Cause.FULL))
+    happening = Does(does, Explanation("all bays are taken", Cause.FULL))
     sent = answer(scene(), happening)
     assert (sent["reason"], sent["cause"]) == ("all bays are taken", "full")
     assert "cause" not in answer(scene(), happening, reads_codes=False)
@@ -106,7 +105,7 @@ def test_buyer_stores_a_known_cause_code_and_ignores_an_unknown_one(code, cause)
 
 @pytest.mark.parametrize("detail", ReasonDetail)
 def test_buyer_gets_the_specific_code_of_a_refusal_whatever_its_text_says(detail):
-    happening = Does("declined", CodedReason("nein", Cause.IN_USE, detail))
+    happening = Does("declined", Explanation("nein", Cause.IN_USE, detail))
     sent = msgspec.convert(answer(called_seller(), happening), Refuse)
     memory = (called_buyer() >> Receives(sent)).played().memory
     assert (memory.cause, memory.detail) == (Cause.IN_USE, detail)
@@ -136,7 +135,7 @@ def test_buyer_infers_details_from_a_sellers_text_and_ignores_unknown_detail_cod
     ("reason", "cause", "detail"),
     [
         (only_asked("nein"), None, ReasonDetail.ONLY_ASKED),
-        (CodedReason("nein", Cause.NO_MONEY), Cause.NO_MONEY, None),
+        (Explanation("nein", Cause.NO_MONEY), Cause.NO_MONEY, None),
         ("nein", None, None),
         # The codes are optional.
         ("the buyer reads first", None, ReasonDetail.ONLY_ASKED),

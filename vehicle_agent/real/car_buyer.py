@@ -26,7 +26,7 @@ from tangleway.buying import (
     Visit,
     VisitRecord,
 )
-from tangleway.negotiation import Cause, CodedReason, ElementKind, Opening, Service
+from tangleway.negotiation import Cause, ElementKind, Explanation, Opening, Service
 from tangleway.negotiation.arrears import arrears_in
 from tangleway.runtime import (
     Advert,
@@ -48,7 +48,7 @@ ADVERTS_TIMEOUT_S = 2.0
 ITEM_MAX = 20 * TOKEN
 """The highest price of an item whose order has no limit: enough for a car wash. [base units]"""
 
-LOW_CARD = CodedReason("the car has too little money", Cause.NO_MONEY)
+LOW_CARD = Explanation("the car has too little money", Cause.NO_MONEY)
 ABOVE_LIMITS = "it is above the owner's limits"
 
 SHRUNK_WH_MIN = 1_000
@@ -289,7 +289,7 @@ class CarBuyer(CardBuyer):
             try:
                 await budget.add(offer, may_exceed=_is_way_out(offer))
             except RefusedError as error:
-                await self.decline(offer, str(error))
+                await self.decline(offer, Explanation.of(error))
                 raise
             return await super().buy(offer, visit=visit)
 

@@ -30,8 +30,15 @@ from ledger_core import (
     parse_records,
     record_ids,
 )
-from tangleway.negotiation import ExternalEvent, Terms, ends_us, is_credit_note, is_hold_of
-from tangleway.negotiation.messages import CodedReason, ReasonDetail
+from tangleway.negotiation import (
+    AnyReason,
+    ExternalEvent,
+    Terms,
+    ends_us,
+    is_credit_note,
+    is_hold_of,
+)
+from tangleway.negotiation.messages import Explanation, ReasonDetail
 from tangleway.node.client import Absent, Forgotten, Found
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.ledger.payment_fate import (
@@ -72,7 +79,7 @@ class SubmissionOutcome:
     """The record's id."""
     position: int | None
     """The record's position on the ledger, None if it was refused."""
-    refusal: str = ""
+    refusal: AnyReason = ""
     """The reason why the record was refused, in one sentence."""
     verdict: Verdict | None = None
     """The verdict with which the ledger refused a payment."""
@@ -193,10 +200,11 @@ class LedgerChecks:
         transaction = record_ids(record)[0].tobytes()
         if answer.verdict in ACCEPTED:
             return SubmissionOutcome(transaction, answer.position)
-        refusal = f"the ledger refused the payment: {answer.verdict.name}"
-        if answer.verdict is Verdict.SEQUENCE_USED:
-            refusal = CodedReason(refusal, detail=ReasonDetail.SEQUENCE_USED)
-        return SubmissionOutcome(transaction, None, refusal, answer.verdict)
+        detail = ReasonDetail.SEQUENCE_USED if answer.verdict is Verdict.SEQUENCE_USED else None
+        sentence = f"the ledger refused the payment: {answer.verdict.name}"
+        return SubmissionOutcome(
+            transaction, None, Explanation(sentence, detail=detail), answer.verdict
+        )
 
     async def give_back(self, hold: bytes) -> SubmissionOutcome:
         """Release a hold. If the hold is not found, it was already released or never existed."""

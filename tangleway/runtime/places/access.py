@@ -28,8 +28,9 @@ import msgspec
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.negotiation import (
+    AnyReason,
     Cause,
-    PlaceTakenReason,
+    Explanation,
     Refusal,
     Tariff,
     Usage,
@@ -79,9 +80,9 @@ class _Car(Enum):
 class RefusalTexts:
     """Explanations for buyers that get no place."""
 
-    served: str
+    served: AnyReason
     """The advice for a buyer whose car was served for another account."""
-    left: str
+    left: AnyReason
     """The message to a buyer whose request is refused because its car has left."""
 
 
@@ -201,7 +202,7 @@ class PlaceAccess:
         is_outdated = self.has_other_payer(place.name, buyer) and not is_current
         if is_outdated or self._why_for_others(place, buyer):
             taken = f"{place.kind} {place.name!r} is taken by a car that another account pays for"
-            raise PlaceTakenError(PlaceTakenReason(taken, Cause.IN_USE))
+            raise PlaceTakenError(Explanation(taken, Cause.IN_USE, is_place_taken=True))
         if self.yields(place):
             place.release(place.dialogue)
         place.occupy(dialogue)

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple
 
 from tangleway.negotiation import (
+    AnyReason,
     Cfp,
     Counter,
     Deferral,
@@ -43,7 +44,7 @@ class SeenCar(NamedTuple):
 class DeliveryState(NamedTuple):
     """What a seller knows of a delivery, beyond its meter reading."""
 
-    obstacle: str = ""
+    obstacle: AnyReason = ""
     """What keeps the power from flowing, in one sentence for the buyer."""
     holds_back: bool = False
     """Whether the car has to wait for the site's power, although it asks for some."""

@@ -42,15 +42,16 @@ from tangleway.negotiation import (
     COUNTERS_MAX,
     PACE_SLACK_S,
     SERVICES,
+    AnyReason,
     AskLedger,
     Bill,
     BuyerDialogue,
     Cause,
-    CodedReason,
     Command,
     Confirmed,
     DialogueState,
     Ended,
+    Explanation,
     ExternalEvent,
     FrameError,
     Instant,
@@ -190,7 +191,7 @@ class BuyerSession(Session):
         await self.do(partial(self._dialogue.counter, tariff))
         return await self.offer()
 
-    async def reject(self, reason: str) -> None:
+    async def reject(self, reason: AnyReason) -> None:
         """Reject the offer, even if it has not arrived yet."""
         if await self.offer() is not None:
             await self.do(partial(self._dialogue.reject, reason))
@@ -468,7 +469,7 @@ class BuyerSession(Session):
             return await self.do(self._record_accepted_hold)
 
         self._is_hold_refused = True
-        reason = CodedReason(f"the ledger refused the hold: {answer.verdict.name}", Cause.NO_MONEY)
+        reason = Explanation(f"the ledger refused the hold: {answer.verdict.name}", Cause.NO_MONEY)
         await self.do(partial(self._dialogue.fail, reason))
         return False
 

@@ -11,7 +11,7 @@ from heapq import nlargest
 
 from tangleway.basics.limits import BUYER_DIALOGUES, SELLER_DIALOGUES, WAITING_FRAMES
 from tangleway.basics.turns import Lanes
-from tangleway.negotiation import Cause, CodedReason, DialogueState
+from tangleway.negotiation import AnyReason, Cause, DialogueState, Explanation
 from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.journal.journal import Journal
 from tangleway.runtime.places.places import ReservationBook
@@ -93,7 +93,7 @@ class Admission:
         self._reservations = reservations
         self._journal = journal
 
-    async def why_not_in_crowd(self, offered: DialogueState) -> str:
+    async def why_not_in_crowd(self, offered: DialogueState) -> AnyReason:
         """Return why a buyer must wait for the end of a crowd; empty if it can pay, or need not."""
         terms = offered.terms
         if terms is None or not terms.service.on_hold:
@@ -102,7 +102,7 @@ class Admission:
             return ""
         if await self._reservations.is_funded(terms):
             return ""
-        return CodedReason(
+        return Explanation(
             "too many buyers are waiting: ask again when your account can pay", Cause.ASK_AGAIN
         )
 
@@ -110,7 +110,7 @@ class Admission:
         """Return the connections that a full socket keeps: those of sales with money on hold."""
         return [sale.memory.peer for sale in self._sales if sale.memory.hold_until_us]
 
-    def make_room_or_refuse(self, buyer: bytes, peer: bytes) -> str:
+    def make_room_or_refuse(self, buyer: bytes, peer: bytes) -> AnyReason:
         """Make room for a buyer's next agreement; return why that is impossible, or else empty.
 
         Keys cost nothing, but a connection costs its handshake: several keys on one connection
@@ -123,7 +123,7 @@ class Admission:
         if max(of_key, of_connection) >= BUYER_DIALOGUES_MAX:
             return "this buyer has too many agreements: use or cancel one"
         if len(self._sales) >= DIALOGUES_MAX and not self._make_room():
-            return CodedReason("too many buyers are waiting: ask again", Cause.ASK_AGAIN)
+            return Explanation("too many buyers are waiting: ask again", Cause.ASK_AGAIN)
         return ""
 
     def _make_room(self) -> bool:

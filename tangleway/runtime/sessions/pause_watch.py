@@ -10,7 +10,9 @@ from typing import NamedTuple
 from structlog.typing import FilteringBoundLogger
 
 from tangleway.negotiation import (
+    AnyReason,
     Command,
+    Explanation,
     Instant,
     Phase,
     Reading,
@@ -36,7 +38,7 @@ class DeliveryActions(NamedTuple):
     read_meter: Callable[[], Awaitable[Reading]]
     process_reading: Callable[[Reading, Instant], list[Command]]
     repeat_command: Callable[[], Awaitable[None]]
-    stop: Callable[[str, StopReason], None]
+    stop: Callable[[AnyReason, StopReason], None]
 
 
 class PauseWatch:
@@ -108,7 +110,7 @@ class PauseWatch:
             try:
                 await self._delivery.read_meter()
             except DeliveryOverError as over:
-                self._delivery.stop(str(over), over.why)
+                self._delivery.stop(Explanation.of(over), over.why)
             except DeviceFailedError as error:
                 await self._wait_or_end_for_device(error)
             else:

@@ -15,6 +15,7 @@ from structlog.typing import FilteringBoundLogger
 from ledger_core import TanglewayError, UnavailableError, Verdict, id_of_record, parse_records
 from tangleway.negotiation import (
     UNSEEN,
+    AnyReason,
     Command,
     DialogueState,
     ImplausibleError,
@@ -323,7 +324,7 @@ class PaymentCollector:
 
 
 def stop_if_delivering(
-    dialogue: SellerDialogue, reason: str, now: Instant, *, why: StopReason
+    dialogue: SellerDialogue, reason: AnyReason, now: Instant, *, why: StopReason
 ) -> list[Command]:
     """End the delivery if it is running.
 

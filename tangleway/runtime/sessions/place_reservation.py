@@ -13,9 +13,10 @@ from structlog.typing import FilteringBoundLogger
 from ledger_core import RefusedError, format_money
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import (
+    AnyReason,
     Cause,
-    CodedReason,
     Command,
+    Explanation,
     Instant,
     Refusal,
     SellerDialogue,
@@ -23,6 +24,7 @@ from tangleway.negotiation import (
     Start,
     Terms,
     cause_of,
+    explain,
 )
 from tangleway.runtime.places.places import (
     NEWCOMER_CHECK_PAUSES_S,
@@ -50,7 +52,7 @@ FUNDS_CHECK_S = 30.0
 
 NO_OPEN_HOLD = "the ledger does not have this hold, or it is closed"
 
-CANNOT_PAY = CodedReason("the account cannot pay for this item: add money to it", Cause.NO_MONEY)
+CANNOT_PAY = Explanation("the account cannot pay for this item: add money to it", Cause.NO_MONEY)
 
 
 class PlaceReservation:
@@ -122,7 +124,7 @@ class PlaceReservation:
 
     def _reserve_and_confirm(self, terms: Terms) -> None:
         if refusal := self._reserve_place(terms):
-            self._session.post(partial(self._dialogue.declined, refusal.coded_reason))
+            self._session.post(partial(self._dialogue.declined, explain(refusal)))
         else:
             self._confirm(terms)
 
@@ -171,7 +173,7 @@ class PlaceReservation:
             state = self._seller.delivery_state(self._dialogue.terms)
             self._dialogue.is_place_empty = state.is_empty
 
-    def withdraw_offer(self, reason: str, hold: bytes, now: Instant) -> list[Command]:
+    def withdraw_offer(self, reason: AnyReason, hold: bytes, now: Instant) -> list[Command]:
         """Withdraw the offer, even if the buyer has already arrived, and release its holds.
 
         Args:
@@ -215,7 +217,7 @@ class PlaceReservation:
         while self._book.is_expected(terms.dialogue):
             if self._pay_for_keeping(terms):
                 if refusal := self._reserve_place(terms):
-                    await self._session.do(partial(self.withdraw_offer, refusal.coded_reason, b""))
+                    await self._session.do(partial(self.withdraw_offer, explain(refusal), b""))
                 else:
                     self._session.post(partial(self._dialogue.place_claimed, is_claimed=False))
                 return
@@ -224,7 +226,7 @@ class PlaceReservation:
     def _newcomer(self) -> UnfundedBuyer:
         """Return the buyer as one that may have to wait for its money, with a way to dismiss it."""
         sentence = "too many buyers without money are waiting: ask again when your account can pay"
-        reason = CodedReason(sentence, Cause.ASK_AGAIN)
+        reason = Explanation(sentence, Cause.ASK_AGAIN)
         return UnfundedBuyer(
             self._memory.peer, lambda: self._session.post(partial(self.withdraw_offer, reason, b""))
         )
@@ -238,7 +240,7 @@ class PlaceReservation:
                 return  # The money or the car has arrived.
 
         needed = format_money(terms.limits.amount_max)
-        reason = CodedReason(
+        reason = Explanation(
             f"the account needs {needed} for this place, and they have not arrived", Cause.NO_MONEY
         )
         await self._session.do(partial(self.withdraw_offer, reason, b""))
@@ -285,9 +287,9 @@ class PlaceReservation:
             self._session.start_task(self._reserve_later(terms), endless=True)
 
 
-def _why_not_admitted(error: Exception) -> str:
+def _why_not_admitted(error: Exception) -> Explanation:
     """Return the refusal for an error at a car's arrival: a device's failure, unless it refuses."""
     is_refusal = isinstance(error, RefusedError) or isinstance(error.__cause__, RefusedError)
     if is_refusal or cause_of(error):
-        return str(error)
-    return CodedReason(str(error), Cause.DEVICE_FAULT)
+        return Explanation.of(error)
+    return Explanation(str(error), Cause.DEVICE_FAULT)

@@ -18,7 +18,7 @@ from typing import Self
 
 from tangleway.basics.limits import WAITING_CARS
 from tangleway.negotiation import OFFER_S, Cause, Cfp, DialogueState, Refusal, Terms
-from tangleway.negotiation.messages import CodedReason, ReasonDetail
+from tangleway.negotiation.messages import ReasonDetail
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.links import Listener
 from tangleway.runtime.places.places import PlaceState, ServicePlace
@@ -28,7 +28,7 @@ FULL = frozenset({Cause.IN_USE, Cause.FULL, Cause.OUT_OF_ORDER})
 """The causes of refusals after which a car stays on the list: no place is free and works."""
 
 OTHERS_FIRST = Refusal(
-    CodedReason("other cars have waited longer", detail=ReasonDetail.OTHERS_FIRST), Cause.IN_USE
+    "other cars have waited longer", Cause.IN_USE, detail=ReasonDetail.OTHERS_FIRST
 )
 
 CALL_S = 2.0

@@ -9,7 +9,7 @@ from charger_agent.sale.between_bills import UNPLUG_S
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_reservations import TAKE_OVER_S
 from charger_agent.visit import PAUSED_MAX_S
-from tangleway.negotiation import DialogueState, Ending, StopReason
+from tangleway.negotiation import DialogueState, Ending, Explanation, StopReason, explain
 from tangleway.negotiation.endings import ending_to_send
 from tangleway.negotiation.uncoded_reasons import ending_in
 from tangleway.runtime import DeliveryOverError, DriverSilentError, PlaceTakenError
@@ -240,8 +240,8 @@ async def test_every_refusal_of_an_occupied_outlet_carries_the_place_taken_code(
         await bench.stop(sale)
         with pytest.raises(PlaceTakenError) as taken:
             await bench.backend.arrived(early)
-    for each in (*(it.coded_reason for it in refusals), str(taken.value)):
-        assert ending_to_send(each) == ending_in(each) == Ending.PLACE_TAKEN
+    for each in (*map(explain, refusals), Explanation.of(taken.value)):
+        assert ending_to_send(each) == ending_in(each.sentence) == Ending.PLACE_TAKEN
 
 
 async def test_old_saved_bill_without_a_buyer_field_is_attributed_to_its_payer() -> None:

@@ -88,7 +88,7 @@ async def test_gate_commands_move_barriers_and_their_effects_survive_a_restart(
         assert [each["order"]["reason"] for each in shown["orders"]] == ["no telephone", ""]
         assert await gate(config, "resume", "--reason", "all clear") == 0
         assert await gate(config, "open", "exit", "--reason", "goes home") == 0
-        assert (seller.status["inside"], seller.turned_away) == (0, "")
+        assert (seller.status["inside"], seller.closure) == (0, None)
 
 
 @pytest.mark.parametrize(

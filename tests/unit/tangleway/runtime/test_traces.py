@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from charger_agent.drivers.ocpp.connection.frame_trace import masked_frames, trace_frame
-from parking_agent.closures import closure_alert, closure_of
+from parking_agent.closures import closure_of
 from parking_agent.operator_commands import SiteStanding
 from tangleway.alerts.alert import alert_of, quoted_alerts
 from tangleway.alerts.catalogue import KINDS
@@ -226,7 +226,7 @@ async def test_trace_of_a_site_closure_omits_the_free_text_reason_that_staff_typ
     tmp_path, standing
 ):
     site = Site(tmp_path)
-    alert = closure_alert(closure_of(standing, "Ada (B-XY 4711): on the ramp", seller="square"))
+    alert = closure_of(standing, "Ada (B-XY 4711): on the ramp", seller="square").alert
 
     AlertTracer(site.traces.device("alerts")).update([alert_of(alert, about="site")])
 

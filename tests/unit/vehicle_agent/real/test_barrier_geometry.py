@@ -4,7 +4,7 @@ import pytest
 
 from ledger_core import RefusedError
 from tangleway.basics.locations import BarrierLocation
-from tangleway.negotiation import Cause, CodedReason
+from tangleway.negotiation import Cause, Explanation
 from tangleway.runtime.clock import ManualClock
 from vehicle_agent.drivers import CarSignals
 from vehicle_agent.real.barrier_geometry import BarrierGeometry
@@ -58,7 +58,7 @@ async def test_barrier_proximity_accounts_for_heading_speed_and_age_of_the_posit
 async def test_long_refused_car_retries_more_slowly_or_without_its_plate_until_it_moves(
     cause, has_stay, after_s, then
 ):
-    signals, error = CarSignals(clock := ManualClock()), RefusedError(CodedReason("no", cause))
+    signals, error = CarSignals(clock := ManualClock()), RefusedError(Explanation("no", cause))
     report(signals, -9)
     turn = BarrierTurn(7, signals, clock, has_stay=has_stay)
     turn.pause_after(error)

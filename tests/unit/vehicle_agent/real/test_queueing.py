@@ -3,7 +3,7 @@
 import pytest
 
 from ledger_core import RefusedError
-from tangleway.negotiation import Cause, CodedReason
+from tangleway.negotiation import Cause, Explanation
 
 
 @pytest.mark.parametrize("plate", ["M-A 1", ""])
@@ -21,7 +21,7 @@ def test_barrier_request_is_retried_each_second_while_the_refusal_may_be_tempora
 ):
     async def refuse(details):
         asked[car.now_s] = details
-        raise RefusedError(CodedReason("no", cause))
+        raise RefusedError(Explanation("no", cause))
 
     asked = {}
     car.start(plate=plate)

@@ -5,10 +5,11 @@ from contextlib import asynccontextmanager
 import pytest
 
 from charger_agent import OutletSettings
-from parking_agent.operator_console import TURNED_AWAY, SiteStanding
+from parking_agent.closures import closure_of
+from parking_agent.operator_console import SiteStanding
 from tangleway.kiosk import uncoded_reasons
 from tangleway.kiosk.reasons import Reason, reason_of
-from tangleway.negotiation import Cause, CodedReason
+from tangleway.negotiation import Cause, Explanation
 from tangleway.negotiation.dialogue import CodesForBuyer
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
@@ -59,14 +60,14 @@ async def test_page_shows_that_the_car_park_is_full(visitor_at):
 
 async def test_page_shows_that_the_car_park_is_open_for_an_emergency(visitor_at):
     async with visitor_at(car_park()) as (shop, _, phone):
-        shop.backend.turned_away = TURNED_AWAY[SiteStanding.ALL_OPEN]
+        shop.backend.closure = closure_of(SiteStanding.ALL_OPEN, "", seller="square")
         assert "This site is open in an emergency: do" in await phone.load("/at/square")
 
 
 def test_every_refusal_cause_maps_to_a_reason_for_visitors():
-    assert all(reason_of(CodedReason("Stecker kaputt", cause)) for cause in Cause)
+    assert all(reason_of(Explanation("Stecker kaputt", cause)) for cause in Cause)
 
 
 def test_reason_shown_for_a_refusal_follows_its_cause_code_even_if_its_text_disagrees():
-    why = CodedReason("all bays are taken", Cause.NO_CABLE)
+    why = Explanation("all bays are taken", Cause.NO_CABLE)
     assert reason_of(why, stopped="cable") is Reason.NO_CABLE
