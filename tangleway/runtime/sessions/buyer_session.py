@@ -433,7 +433,7 @@ class BuyerSession(Session):
                     valid_for_s=valid_for_s,
                 )
             except TanglewayError as error:  # Nothing was sent, so there is no hold.
-                await self.withdraw(str(error))
+                await self.withdraw(Explanation.of(error))
                 return False
 
             # Saved before it is sent, so that the buyer still finds the hold after a crash.
@@ -463,7 +463,7 @@ class BuyerSession(Session):
         try:
             answer = await self._runtime.wallet.submit(record, deadline_us=until_us)
         except LedgerUnavailableError as error:
-            await self.withdraw(str(error))
+            await self.withdraw(Explanation.of(error))
             return False
         if answer.verdict in ACCEPTED:
             return await self.do(self._record_accepted_hold)
@@ -556,7 +556,7 @@ class BuyerSession(Session):
                     valid_for_s=TRANSFER_VALID_S + submitted_within_s(terms),
                 )
             except TanglewayError as error:
-                await self.withdraw(str(error))
+                await self.withdraw(Explanation.of(error))
                 return
 
             transfer = record_ids(record)[0].tobytes()
