@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from tangleway.kiosk.sales.former_notes import load_sales
+from tangleway.kiosk.former_notes import load_sales
 from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage, VisitorSale
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.runtime import JournalNotes, JournalReader, Runtime, is_journal_missing

@@ -54,7 +54,7 @@ def answer(scene: Transcript, happening: Happening, *, reads_codes: bool = True)
 )
 def test_refusal_carries_a_reason_code_only_for_buyers_that_support_codes(scene, reason, ending):
     sent = answer(scene(), Does("declined", reason))
-    assert (sent["reason"], sent["ending"]) == (reason, ending)
+    assert (sent["reason"], sent["ending"]) == (str(reason), ending)
     assert "ending" not in answer(scene(), Does("declined", reason), reads_codes=False)
 
 

@@ -294,7 +294,7 @@ class BuyerSession(Session):
         await self._wait_until(lambda: False)  # Every wait ends with the dialogue.
         return self.memory
 
-    async def withdraw(self, reason: str) -> None:
+    async def withdraw(self, reason: AnyReason) -> None:
         """Leave the dialogue as its state allows: reject, cancel or stop."""
         await self.do(partial(self._withdraw, reason))
 
@@ -394,7 +394,7 @@ class BuyerSession(Session):
             return []
         return self._dialogue.stop(reason, now, stays=stays)
 
-    def _withdraw(self, reason: str, now: Instant) -> list[Command]:
+    def _withdraw(self, reason: AnyReason, now: Instant) -> list[Command]:
         match self.memory.phase:
             case Phase.OFFERED:
                 return self._dialogue.reject(reason, now)

@@ -213,7 +213,7 @@ async def test_hard_anti_passback_sells_lost_tickets_only_to_recognised_cars() -
     await park.arrives(UNREAD)
     assert price(park) == NO_CAR_AT_EXIT.reason  # The camera may still read it.
     await park.waits(READ_S + 1)
-    assert price(park) == NOT_ENTERED
+    assert price(park) == NOT_ENTERED.sentence
 
     await park.arrives(ANNA)
     await buy(park)

@@ -34,7 +34,7 @@ async def test_a_fault_pauses_a_charge_and_costs_nothing() -> None:
 
         bench.device.fault = "too hot"
         assert await waits_for_device(bench, sale, 120)
-        assert bench.backend.delivery_state(sale.terms).obstacle.endswith(
+        assert bench.backend.delivery_state(sale.terms).obstacle.sentence.endswith(
             "outlet '1' is faulted: too hot"
         )
         assert "too hot" in bench.backend.status["faults"]["1"]
@@ -72,7 +72,8 @@ async def test_session_survives_a_short_outage_of_a_device_that_cannot_identify_
         bench.device.is_silent = True
         assert await waits_for_device(bench, sale, 120)
         assert (
-            bench.backend.delivery_state(sale.terms).obstacle == "the device does not answer"
+            bench.backend.delivery_state(sale.terms).obstacle.sentence
+            == "the device does not answer"
         )  # No address.
 
         bench.device.is_silent = False
@@ -125,7 +126,7 @@ async def test_another_car_cannot_charge_on_the_bill_of_an_absent_buyer(goes_on:
         absent = await bench.start(goes_on=goes_on)
         await bench.wait(IN_TIME_S, absent)
         assert isinstance(bench.ask("ben"), Refusal)
-        with pytest.raises(DeliveryOverError, match=NO_CABLE):
+        with pytest.raises(DeliveryOverError, match=NO_CABLE.sentence):
             await bench.wait(1, absent)
         await bench.stop(absent)
 

@@ -214,7 +214,7 @@ async def test_car_waiting_for_solar_power_keeps_its_outlet() -> None:
         sale = await bench.start("anna")
         await bench.wait(PAUSED_MAX_S + 60, sale)
         assert bench.backend.delivery_state(sale.terms).holds_back
-        assert bench.ask("stranger") == "outlet '1' is occupied"
+        assert bench.ask("stranger").reason == "outlet '1' is occupied"
 
 
 async def test_pauses_of_one_car_add_up_across_sales_until_another_buyer_may_take_its_outlet() -> (

@@ -10,6 +10,7 @@ from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import deferred_payments
 from tangleway.kiosk.sales.saved_sales import SaleStage
+from tangleway.negotiation import Refusal
 from tangleway.runtime import DebtKind, DriverSilentError
 from tests.support.kiosk.parked_visitors import (
     FOREVER,
@@ -139,7 +140,9 @@ async def test_card_stays_usable_while_a_car_park_refuses_to_collect_its_deferre
         async with town_kiosk(town, "square", "plaza") as at:
             await promise(at, card, number)
             reserved = GRANT - await at.cards.balance(card)
-            monkeypatch.setattr(shop.backend, "quote", lambda *_: "the register is broken")
+            monkeypatch.setattr(
+                shop.backend, "offer_or_refuse", lambda *_: Refusal("the register is broken")
+            )
             town.ledger.offline = 0
             shown = await at.kiosk.quote("plaza", "", time_s=3_600)
             other = await at.kiosk.begin("other", card, shown)
@@ -178,7 +181,9 @@ async def test_kiosk_still_retries_a_refused_deferred_payment_after_a_long_downt
         with pytest.MonkeyPatch.context() as fault:
             async with town_kiosk(town, "square") as at:
                 await promise(at, card, number)
-                fault.setattr(shop.backend, "quote", lambda *_: "the register is broken")
+                fault.setattr(
+                    shop.backend, "offer_or_refuse", lambda *_: Refusal("the register is broken")
+                )
                 town.ledger.offline = 0
                 while not (await at.kiosk.sale("leaving")).refused_us:
                     await town.clock.sleep(0.1)

@@ -10,6 +10,7 @@ import pytest
 from ledger_core.units import S_PER_MINUTE
 from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.sales.saved_sales import SaleStage
+from tangleway.negotiation import Refusal
 from tests.support.kiosk.parked_visitors import (
     FOREVER,
     SENSED,
@@ -192,7 +193,9 @@ async def test_asking_to_reopen_the_exit_does_not_cancel_a_payment_the_car_park_
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         amount = shop.backend.status["promised"]
         await miss_car(at, outage_s=16 * S_PER_MINUTE)
-        monkeypatch.setattr(shop.backend, "reserve", lambda _: "the register is broken")
+        monkeypatch.setattr(
+            shop.backend, "reserve_or_refuse", lambda _: Refusal("the register is broken")
+        )
         town.ledger.offline = 0
         while not (await at.kiosk.sale("leaving")).refused_us:
             await town.clock.sleep(1)

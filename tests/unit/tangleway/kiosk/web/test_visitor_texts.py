@@ -6,6 +6,7 @@ import pytest
 
 from ledger_core import TOKEN
 from tangleway.kiosk import KioskSettings
+from tangleway.negotiation import Refusal
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import HOUR_PRICE, car_park, charger, open_shop
@@ -36,7 +37,7 @@ async def test_an_outlet_that_is_faulted_shows_no_internals(
         phone_of(settings) as phone,
     ):
         cause = "outlet 'left' is faulted: set its address to ws://192.0.2.1"
-        monkeypatch.setattr(shop.backend, "quote", lambda *_: cause)
+        monkeypatch.setattr(shop.backend, "offer_or_refuse", lambda *_: Refusal(cause))
         shown = await phone.load("/at/mill/left")
         assert "This outlet is out of order: use another one" in shown
         assert "192.0.2.1" not in shown

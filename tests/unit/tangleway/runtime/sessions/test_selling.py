@@ -433,7 +433,7 @@ async def test_blocklist_entry_survives_a_restart() -> None:
     again = Blocklist(journal)
     assert again.why(MALLORY) == ""
     await again.load()
-    assert "you owe 1.5 tokens, because you closed a hold for less" in again.why(MALLORY)
+    assert "you owe 1.5 tokens, because you closed a hold for less" in str(again.why(MALLORY))
     assert again.why(ANNA) == ""
 
 
@@ -450,7 +450,7 @@ async def test_blocklist_keeps_the_first_debt_if_a_buyer_is_added_twice() -> Non
     known = Blocklist(MemoryJournal())
     await known.add(MALLORY, dialogue=DIALOGUE, amount=1_500_000)
     await known.add(MALLORY, dialogue=DIALOGUE, amount=7)
-    assert "you owe 1.5 tokens" in known.why(MALLORY)
+    assert "you owe 1.5 tokens" in str(known.why(MALLORY))
 
 
 async def test_full_blocklist_ignores_further_keys_without_error(

@@ -482,9 +482,9 @@ async def test_exception_in_quote_or_reserve_refuses_the_buyer_and_the_seller_su
         raise ZeroDivisionError("division by zero")
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        quote, shop.backend.quote = shop.backend.quote, fail
+        quote, shop.backend.offer_or_refuse = shop.backend.offer_or_refuse, fail
         assert await anna.offers(Service.CHARGE, CHARGE) == {}
-        shop.backend.quote, shop.backend.reserve = quote, fail
+        shop.backend.offer_or_refuse, shop.backend.reserve_or_refuse = quote, fail
         (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         assert not await session.accept()
         assert session.memory.reason == "the place cannot be reserved"

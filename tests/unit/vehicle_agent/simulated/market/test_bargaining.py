@@ -11,7 +11,7 @@ import pytest
 
 from charger_agent import ChargerSettings
 from charger_agent.policy import Pricing
-from tangleway.negotiation import Needs, Service, State
+from tangleway.negotiation import Needs, Refusal, Service, State
 from tangleway.runtime import BuyerSessions
 from tangleway.runtime.sessions.buying import OFFERS_S
 from tests.support.town.cars import FAR, MILL, SQUARE, car
@@ -226,7 +226,7 @@ async def test_car_takes_the_next_offer_if_the_best_seller_cannot_reserve(town: 
         open_shop(town, expensive("port", 900, MILL)),
         bargaining(town, CHEAPEST) as anna,
     ):
-        mill.backend.reserve = lambda terms: "somebody else was faster"
+        mill.backend.reserve_or_refuse = lambda terms: Refusal("somebody else was faster")
         bargain = await anna.make_agreement(CHARGE, NOBODY)
         assert bargain is not None
         assert bargain.advert.agent == "port"
