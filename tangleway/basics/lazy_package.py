@@ -7,8 +7,7 @@ import lazy_loader  # type: ignore[import-untyped]
 
 
 def attach_stub(
-    package: str,
-    file: str,
+    package: str, file: str
 ) -> tuple[Callable[[str], Any], Callable[[], list[str]], list[str]]:
     """Return `__getattr__`, `__dir__` and `__all__` for a package.
 

@@ -167,7 +167,7 @@ def is_simulation() -> bool:
 def report_alert(agent: str, subject: str, text: str) -> None:
     """Pass an alert about a user's code to the script or simulation that runs it, if any."""
     if listener := _ALERT_LISTENER.get():
-        listener(agent, {subject: str.__str__(text)})
+        listener(agent, {subject: text})
 
 
 @contextmanager

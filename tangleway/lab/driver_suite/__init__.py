@@ -3,7 +3,7 @@
 They come with the extra `suite` and need no source tree. Our pytest plugin adds the options
 to pytest, and `test_own_driver` runs the suites on the given driver:
 
-- *suites*: `ChargerDriverSuite` and `GateDriverSuite`; inherit one and add a fixture `rig`.
+- *suites*: `charger_suite` and `gate_suite` each have a class; inherit it and add a fixture `rig`.
 - *rigs*: `ChargerRig` and `GateRig` define what a rig must do and what is optional; `FakeRig` is a
   ready-made rig for a driver and a fake device; `WireClock` is a clock that rigs move, and
   `DeviceClock` one for fake devices that really wait.
