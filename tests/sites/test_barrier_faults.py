@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 from tests.integration.support.whole_site import owner_in, wait_for
+from tests.released.manual import with_both_manuals
 from tests.support.drivers.relay_bench import do, relay_bench
 from tests.support.manual_pages import FENCE, ROOT
 from tests.support.patience import until
@@ -108,9 +109,13 @@ def doctor(owner, answers, *words):
     )
 
 
-def test_barrier_driver_from_the_docs_passes_doctor_sells_a_toll_and_reports_outages(tmp_path):
+@with_both_manuals
+def test_barrier_driver_from_the_docs_passes_doctor_sells_a_toll_and_reports_outages(
+    tmp_path, programs_of
+):
     blocks = dict(FENCE.findall((ROOT / "docs/parking/own-barrier.md").read_text("utf-8")))
-    assert len(blocks["python"].splitlines()) <= 15
+    [driver] = programs_of("docs/parking/own-barrier.md")
+    assert len(driver.splitlines()) <= 15
     port = free_port()
 
     async def pay(phone):
@@ -122,7 +127,7 @@ def test_barrier_driver_from_the_docs_passes_doctor_sells_a_toll_and_reports_out
     with owner_in(tmp_path) as owner:
         options = ["--toll", "2.50", "--yes", "--address", f"http://127.0.0.1:{free_port()}"]
         assert run_here("site", "new", owner.folder, *options).returncode == 0
-        (owner.folder / "arm.py").write_text(blocks["python"])
+        (owner.folder / "arm.py").write_text(driver)
         add_to_site(owner, blocks["toml"].replace("192.168.1.50", f"127.0.0.1:{port}"))
         offline = doctor(owner, "", "--json")
         assert (offline.returncode, json.loads(offline.stdout)["ok"]) == (3, False)

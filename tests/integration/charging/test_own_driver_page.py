@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from tests.integration.support.whole_site import owner_in
-from tests.support.manual_pages import FENCE, ROOT
+from tests.released.manual import with_both_manuals
 from tests.support.processes.running_command import COMMAND, run_here
 from tests.support.processes.servers import free_port
 
@@ -54,9 +54,11 @@ def wallbox():
         server.shutdown()
 
 
-def test_example_driver_from_the_docs_passes_the_doctor_and_sells_a_charge(tmp_path, wallbox):
-    page = (ROOT / "docs/charging/own-driver.md").read_text("utf-8")
-    [driver] = [block for language, block in FENCE.findall(page) if language == "python"]
+@with_both_manuals
+def test_example_driver_from_the_docs_passes_the_doctor_and_sells_a_charge(
+    tmp_path, wallbox, programs_of
+):
+    [driver] = programs_of("docs/charging/own-driver.md")
     assert len(driver.splitlines()) <= 30
 
     with owner_in(tmp_path, "yard") as owner:
