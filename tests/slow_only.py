@@ -41,7 +41,6 @@ EXCEPTIONS = {
         "test_patroni_fails_over_twice_without_losing_payments",
         "test_outdated_primary_waking_after_its_successor_died_erases_no_payment",
         "test_finality_stops_and_the_run_fails_if_one_of_two_required_validators_dies",
-        "test_kiosk_of_an_earlier_release_keeps_its_credit_and_refunds_after_the_upgrade",
         "test_scenario_that_loses_the_node_operator_continues_with_a_successor_node",
         "test_command_in_the_alert_recovers_a_restored_node_from_its_validator",
         "test_accounts_reconcile_after_a_year_with_upgrade_restores_and_stolen_keys",

@@ -1,6 +1,5 @@
 """Bank cards at a site that runs with `site run`, as its owner and its visitors see them."""
 
-import os
 import re
 from decimal import Decimal
 
@@ -78,13 +77,14 @@ def test_test_sale_at_a_real_toll_gate_is_marked_and_later_trouble_raises_alerts
 
 @pytest.mark.timeout(300)
 def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgrade(owner, tmp_path):
-    released, stripe = released_sources("a54fc3668", tmp_path / "sources"), owner.stripe
+    stripe = owner.stripe
+    owner.sources = released_sources("a54fc366", tmp_path / "sources")
     stripe.has_managed_payments = False  # That release works only at an older account.
     owner.create()
     owner.edit('price = "9"', 'price = "200"')
     owner.edit(r'^up_to = "\d+"', 'up_to = "900"')
     add_stripe(owner)
-    owner.start(env=os.environ | {"PYTHONPATH": str(released)})
+    owner.start()
 
     def charge(outlet, path):
         owner.do(f"site plug {outlet}")
@@ -99,6 +99,7 @@ def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgra
     receipt = document(owner, f"{captured}/receipt")
     still_open = pay(owner, "mill/2")
     first, second = stripe.payments.values()
+    owner.sources = None
     owner.restart()
     assert (len(first.refunds), second.status) == (1, "requires_capture")
 

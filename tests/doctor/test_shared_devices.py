@@ -1,7 +1,6 @@
 """A running site whose file names one device twice bills its energy once, and says so."""
 
 import asyncio
-import os
 import random
 import subprocess
 import threading
@@ -188,12 +187,13 @@ def test_only_the_older_of_two_sales_at_one_wallbox_goes_on_after_an_upgrade(tmp
     with heidelbergs("a") as boxes, owner_in(tmp_path) as owner:
         box = boxes["a"]
         write_site(owner.folder, modbus("a", "a"), a=box.port)
-        sources = released_sources("00e2073c", tmp_path / "released")
-        owner.start(env=os.environ | {"PYTHONPATH": str(sources)})
+        owner.sources = released_sources("00e2073c", tmp_path / "released")
+        owner.start()
         box.do("plug")
         buy(owner, "2")
         buy(owner, "1")
 
+        owner.sources = None
         owner.restart()
         (ended,) = owner.until_sales(1)
         restarted_wh = box.outlet.energy_wh

@@ -1,6 +1,6 @@
 """Records the agents' journals while one car charges and another one is parked.
 
-Run `PYTHONPATH=. python tests/released/journals.py FILE` in a release's source.
+Run `python -m tests.released.journals FILE` in a release's source.
 """
 
 import asyncio
@@ -10,7 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from stored import written
+from tests.released.stored import written
 
 from tests.support.town.shopper import CHARGE, PARK, Service, shopper
 from tests.support.town.shops import car_park, charger, open_shop

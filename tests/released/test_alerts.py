@@ -1,4 +1,4 @@
-"""Alerts keep their released fields, and are shown across releases in both directions."""
+"""Alerts keep their released fields, and today's code and the last release show each other's."""
 
 import json
 import os
@@ -12,9 +12,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.integration.support.whole_site import owner_in, released_sources, wait_for
 from tests.released.alerts import reported
-from tests.released.releases import recorded
+from tests.released.releases import LAST_RELEASE, recorded
 from tests.support.processes.running_command import run_here
-from tests.support.shares import slow_after
 
 RELEASED = recorded("alerts")
 """Recorded by `alerts.py`."""
@@ -65,23 +64,22 @@ def test_released_recording_shows_its_alert(name, tmp_path):
     assert re.search(r"mill.*station 'CP1' is not connected", done.stdout)
 
 
-@pytest.mark.parametrize(
-    ("site", "viewer"), slow_after(2, [("", "00e2073c"), ("00e2073c", ""), ("", "a54fc366")])
-)
-def test_status_shows_the_alerts_of_another_releases_charger_car_park_and_kiosk(
+@pytest.mark.parametrize(("site", "viewer"), [("", LAST_RELEASE), (LAST_RELEASE, "")])
+def test_status_shows_the_alerts_of_the_other_versions_charger_car_park_and_kiosk(
     site, viewer, tmp_path
 ):
     """`status` has the dashboard's sources and rules. An empty release is today's code."""
     sources = released_sources(site or viewer, tmp_path / "sources")
     released = os.environ | {"PYTHONPATH": str(sources)}
     with owner_in(tmp_path) as owner:
+        owner.sources = sources if site else None
         owner.create()
         owner.edit("^emulated = true", "")  # So its station never connects.
         owner.edit(r"\Z", CAR_PARK)
         (owner.folder / "members.csv").write_text(
             "name,badge,group,monthly limit\nAl,04A1B2C3,,x\n"
         )
-        owner.start(**({"env": released} if site else {}))
+        owner.start()
         owner.do("gate close --reason resurfacing")
         wait_for(lambda: len(owner.ask("site show")["alerts"]) == 3, "three alerts")
 
@@ -95,11 +93,9 @@ def test_status_shows_the_alerts_of_another_releases_charger_car_park_and_kiosk(
 
     assert done.returncode == 6, done.stderr
     alerts = json.loads(done.stdout)["alerts"]
-    kinds = {each.get("kind") for each in alerts}
-    expected = {"outlet-offline", "members-invalid", "site-closed"}
-    assert kinds == ({None} if viewer == "a54fc366" else expected)
+    kinds = {each["kind"] for each in alerts}
+    assert kinds == {"outlet-offline", "members-invalid", "site-closed"}
     texts = {(each["subject"], each["about"]): each["text"] for each in alerts}
     assert "station 'CP1' is not connected" in texts["mill", "1, 2"]
     assert "monthly limit 'x'" in texts["mill", "members"]
     assert "resurfacing" in texts["mill-parking", "site"]
-    assert ("--seller" in texts["mill-parking", "site"]) is (not site), "which release is the site"

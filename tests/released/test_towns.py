@@ -1,6 +1,7 @@
 """A release's town runs again: its network, validator, joined site, gate and car."""
 
 import asyncio
+import re
 import sqlite3
 import time
 from contextlib import closing
@@ -100,6 +101,26 @@ def test_shop_stock_and_site_power_history_survive_an_upgrade(town, tmp_path, re
     asyncio.run(site.refresh())
     quarter = site.history.quarters[0]
     assert (quarter.start_us, quarter.cars_wh, quarter.limit_w) == (an_hour_ago_us, cars_wh, 22_000)
+
+
+def test_kiosk_that_paid_on_the_towns_ledger_keeps_its_credit_and_refunds_after_an_upgrade(
+    town, tmp_path
+):
+    """The kiosk of 0.3.0 had its account in the town; today's has it on the site's own ledger."""
+    sale = put_town_back("7744058d", tmp_path)["sales"][-1]
+    site = Owner(tmp_path / "mill", tmp_path / "mill.log")
+    town.type("ledger run street &")
+    town.type("validator --config city/validator.toml &")
+    town.type("site run mill &")
+
+    site.do(f"site refund {sale['receipt']} --reason test")
+    refund = site.until_sales(3)[-1]
+    assert (refund["given back"], refund["network"]) == (sale["EUR"], "street")
+    member_charges(site)
+    assert site.sales()[-1]["network"] == "pilot"
+
+    cashed_out = town.type(re.search("tangleway ledger cash-out .*", site.said)[0])
+    assert "has cashed out 1000.00 €" in cashed_out, "its credit, with the refund"
 
 
 def test_outlets_unsold_energy_balance_survives_an_upgrade(town, tmp_path):

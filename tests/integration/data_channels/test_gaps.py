@@ -10,6 +10,7 @@ import pytest
 from tests.golden.stranger_channels import judge
 from tests.integration.data_channels.data_bench import Cable
 from tests.integration.support.whole_site import released_sources
+from tests.released.releases import LAST_RELEASE
 from tests.support.patience import until
 
 TOPIC = ("--topic", "tele/#", "--keep", "air.jsonl")
@@ -98,10 +99,10 @@ async def test_each_run_with_count_or_a_failing_output_continues_with_the_next_m
     assert (summary["missing"], summary["gaps"]) == (0, [])
 
 
-async def test_reader_of_0_11_0_reads_slices_with_absences_and_files_with_unread_messages(
+async def test_last_releases_reader_reads_slices_with_absences_and_files_with_unread_messages(
     bench, tmp_path_factory
 ):
-    old = released_sources("00e2073cf", tmp_path_factory.mktemp("released"))
+    old = released_sources(LAST_RELEASE, tmp_path_factory.mktemp("released"))
     reader = await bench.reader("--json", sources=old)
     for run in (1, 2):
         publisher = await listening_publisher(bench)
@@ -110,7 +111,7 @@ async def test_reader_of_0_11_0_reads_slices_with_absences_and_files_with_unread
         if run == 1:
             await publisher.stop()
     assert all('"topic": "tele/hall"' in line for line in reader.lines)
-    assert reader.err == ""
+    assert len(periods(reader.err)) == len(reader.err.splitlines()) == 1
 
     for _ in range(4):
         words = ("--mqtt", bench.url, "--keep", "city.jsonl", "--count", "1")

@@ -14,6 +14,7 @@ from tangleway.runtime import MemoryBroker, MemoryLink, SystemClock
 from tests.golden.stranger_channels import judge
 from tests.integration.data_channels.data_bench import Cable
 from tests.integration.support.whole_site import released_sources
+from tests.released.releases import LAST_RELEASE
 from tests.support.patience import until
 from tests.support.shares import slow_after
 
@@ -92,10 +93,10 @@ async def test_reader_reports_what_a_publisher_without_history_has_sent_during_i
 
 
 @pytest.mark.parametrize("is_new", slow_after(1, [True, False]), ids=["publisher", "reader"])
-async def test_one_new_side_works_with_the_other_side_and_the_files_of_0_10_0(
+async def test_one_new_side_works_with_the_other_side_and_the_files_of_the_last_release(
     bench, tmp_path_factory, is_new
 ):
-    old = released_sources("a54fc3668", tmp_path_factory.mktemp("released"))
+    old = released_sources(LAST_RELEASE, tmp_path_factory.mktemp("released"))
     list_readers(bench, city=bench.key("city"))
     reading = ("--keep", "city.jsonl", "--key-file", "city.key")
     publishing = ("--readers", "readers.toml", *(("--keep", "air.jsonl") if is_new else ()))

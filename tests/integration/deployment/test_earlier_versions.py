@@ -1,7 +1,7 @@
-"""Cars and sites of earlier versions trade with today's, each as the process that it was.
+"""Cars and sites of the last release trade with today's, each as the process that it was.
 
-Their sources come from the project's history. A copy without it, such as an unpacked archive, has
-none: there the tests are skipped.
+A town may mix no older release with today's code. The sources come from the project's history. A
+copy without it, such as an unpacked archive, has none: there the tests are skipped.
 """
 
 import asyncio
@@ -9,47 +9,31 @@ import os
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import partial
+from decimal import Decimal
 from pathlib import Path
 
 import pytest
 
-from charger_agent import ChargerSettings, OutletSettings
-from charger_agent.agent import ChargerAgent
-from charger_agent.policy import Pricing
-from ledger_core import TOKEN
+from ledger_core import TOKEN, KeyPair
 from tangleway.buying import CardBuyer, PurchaseOrder, find_sellers
+from tangleway.node import LedgerClient
 from tangleway.runtime import ClockSettings, embedded_broker
 from tangleway.settings import write_key
 from tests.integration.support.charging_street import (
     ENERGY_PRICE,
-    ENERGY_TARIFF,
+    FUNDS,
     SLICE_WH,
     Bank,
-    Site,
     _car_key,
     _site_key,
-    street_with,
 )
 from tests.integration.support.mill import card_of
-from tests.integration.support.whole_site import released_sources
+from tests.integration.support.whole_site import owner_in, released_sources
+from tests.released.releases import LAST_RELEASE
+from tests.support.processes.running_command import run_here
 from tests.support.processes.servers import NETWORK, PATIENCE_S
-from tests.support.shares import slow_after
 
 PROJECT = Path(__file__).parents[3]
-
-VERSIONS = (
-    "440eed2",
-    "86395d08",
-    "d4799dc2",
-    "a1c7b6cc",
-    "105a37eb",
-    "53238072",
-    "24a4a97c",
-    "a54fc366",
-    "00e2073c",
-)
-"""Commits that count as released."""
 
 SPEED = 10.0
 """Simulated seconds in a real second."""
@@ -84,10 +68,10 @@ outlets = [{ name = "1", power_w_max = 11000 }, { name = "2", power_w_max = 1100
 """
 
 
-@pytest.fixture(scope="module", params=slow_after(1, VERSIONS))
-def sources(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return a folder with the sources of an earlier version, which Python compiles only once."""
-    return released_sources(request.param, tmp_path_factory.mktemp("sources"))
+@pytest.fixture(scope="module")
+def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a folder with the last release's sources, which Python compiles only once."""
+    return released_sources(LAST_RELEASE, tmp_path_factory.mktemp("sources"))
 
 
 @asynccontextmanager
@@ -112,7 +96,7 @@ async def agent_process(
 
 
 def written(folder: Path, bank: Bank, broker: str, *, name: str, more: str) -> Path:
-    """Write the settings of an agent as users of earlier versions have them."""
+    """Write the settings of an agent as users of the last release have them."""
     config = folder / f"{name}.toml"
     common = COMMON.format(
         name=name,
@@ -126,45 +110,37 @@ def written(folder: Path, bank: Bank, broker: str, *, name: str, more: str) -> P
     return config
 
 
-async def test_car_of_an_earlier_version_buys_at_a_current_site(
-    bank: Bank, tmp_path: Path, sources: Path
-) -> None:
-    """It names no outlet, and gets its energy at one of two."""
-    outlets = tuple(OutletSettings(name=name, power_w_max=11_000) for name in ("1", "2"))
-    site = Site(
-        "charger",
-        ChargerAgent,
-        partial(
-            ChargerSettings,
-            position_m=(0.0, 0.0),
-            outlets=outlets,
-            site_power_w=22_000,
-            pricing=Pricing(tariff=ENERGY_TARIFF, load_percent=0),
-            slice_wh=SLICE_WH,
-        ),
-    )
-    async with (
-        embedded_broker() as broker,
-        street_with(
-            bank, broker, tmp_path, site=site, itinerary=(), name="mill", speed=SPEED
-        ) as it,
-    ):
-        write_key(tmp_path / "old.key", _car_key(next(bank.numbers)))
-        config = written(tmp_path, bank, broker, name="old", more=CAR)
-        async with agent_process("vehicle_agent", sources, config) as car:
-            async with asyncio.timeout(PATIENCE_S):
-                assert await car.wait() == 0, config.with_suffix(".log").read_text("utf-8")
-        (sale,) = await it.sold()
-        assert sale.quantity == pytest.approx(ENERGY_WH, abs=SLICE_WH)
-        earned = (await it.site.ledger.account(it.site.key_pair.public_key)).balance - TOKEN
-        full_price = sale.quantity * ENERGY_PRICE // 1_000
-        assert full_price * 3 // 4 < earned == sale.paid <= full_price, "cars bargain a little"
+async def balances(bank: Bank, *keys: KeyPair) -> list[int]:
+    node = bank.node
+    async with LedgerClient(node.endpoint, node_key=node.node_key, timeout_s=PATIENCE_S) as client:
+        return [(await client.account(key.public_key)).balance for key in keys]
 
 
-async def test_current_buyer_charges_at_a_site_of_an_earlier_version(
+@pytest.mark.parametrize("released", ["car", "site"])
+async def test_car_charges_and_pays_if_it_or_the_site_is_of_the_last_release(
+    bank: Bank, tmp_path: Path, sources: Path, released: str
+) -> None:
+    versions = {"car": PROJECT, "site": PROJECT} | {released: sources}
+    keys = _car_key(next(bank.numbers)), _site_key(next(bank.numbers))
+    write_key(tmp_path / "anna.key", keys[0])
+    write_key(tmp_path / "mill.key", keys[1])
+    async with embedded_broker() as broker, asyncio.timeout(PATIENCE_S):
+        mill = written(tmp_path, bank, broker, name="mill", more=SITE)
+        anna = written(tmp_path, bank, broker, name="anna", more=CAR)
+        async with (
+            agent_process("charger_agent", versions["site"], mill),
+            agent_process("vehicle_agent", versions["car"], anna) as car,
+        ):
+            assert await car.wait() == 0, anna.with_suffix(".log").read_text("utf-8")
+
+    left, has = await balances(bank, *keys)
+    full_price = ENERGY_WH * ENERGY_PRICE // 1_000
+    assert full_price * 3 // 4 < has - TOKEN == FUNDS - left <= full_price, "cars bargain a little"
+
+
+async def test_card_buys_at_the_named_outlet_of_a_site_of_the_last_release(
     bank: Bank, tmp_path: Path, sources: Path
 ) -> None:
-    """The site ignores the outlet that is named, so it is asked until it offers the right one."""
     key = _site_key(next(bank.numbers))
     write_key(tmp_path / "mill.key", key)
     async with embedded_broker() as broker:
@@ -187,17 +163,22 @@ async def test_current_buyer_charges_at_a_site_of_an_earlier_version(
     assert result.paid == pytest.approx(result.energy_wh * ENERGY_PRICE // 1_000, abs=2)
 
 
-async def test_current_car_charges_at_a_site_of_an_earlier_version(
-    bank: Bank, tmp_path: Path, sources: Path
+def test_todays_command_buys_at_a_site_whose_ledger_is_also_of_the_last_release(
+    tmp_path: Path, sources: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The site's state has no position, so the car reads its advert."""
-    write_key(tmp_path / "mill.key", _site_key(next(bank.numbers)))
-    write_key(tmp_path / "new.key", _car_key(next(bank.numbers)))
-    async with embedded_broker() as broker, asyncio.timeout(PATIENCE_S):
-        mill = written(tmp_path, bank, broker, name="mill", more=SITE)
-        new = written(tmp_path, bank, broker, name="new", more=CAR)
-        async with (
-            agent_process("charger_agent", sources, mill),
-            agent_process("vehicle_agent", PROJECT, new) as car,
-        ):
-            assert await car.wait() == 0, new.with_suffix(".log").read_text("utf-8")
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    with owner_in(tmp_path) as owner:
+        owner.sources = sources
+        owner.create()
+        owner.start()
+        owner.do("ledger card data 50 -o ../anna.toml")
+        owner.do("site plug 1")
+
+        order = ("--outlet", "1", "--energy", "10 Wh", "--yes", "--card", tmp_path / "anna.toml")
+        done = run_here("buy", "mill", *order)
+
+        assert done.returncode == 0, done.stderr
+        (sale,) = owner.until_sales(1)
+    assert 0 < Decimal(sale["kWh"]) <= Decimal("0.010")
+    assert float(sale["EUR"]) == pytest.approx(9 * float(sale["kWh"]), abs=0.0051)
+    assert f"Paid {sale['EUR']} €" in done.stdout

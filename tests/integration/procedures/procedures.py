@@ -17,6 +17,7 @@ from aiohttp import web
 
 from tests.integration.support.certificates import make_certificate
 from tests.integration.support.whole_site import released_sources
+from tests.released.releases import LAST_RELEASE
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, checkout
 from tests.support.owners.busy_site import KWH, MEMBER, TOLL
 from tests.support.owners.judge import ROUNDING
@@ -26,7 +27,6 @@ from tests.support.processes.forked_process import COMMAND
 from tests.support.processes.servers import four_ports, free_port
 
 RESTART = "restart"
-LAST_RELEASE = "00e2073c"
 TIME_TARIFF = r'\[\{ kind = "time".*\]'
 FLAT_TARIFF = '[{ kind = "flat", price = "5" }]'
 PLACE_CHANGED = "operator has removed or changed this place"

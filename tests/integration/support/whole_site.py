@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 import subprocess
+import sys
 from contextlib import chdir, contextmanager
 from decimal import Decimal
 from types import SimpleNamespace
@@ -54,12 +55,14 @@ class Owner:
         self.page = self.card = ""
         self.python = ""
         """Another Python that runs the site, such as an emulated one."""
+        self.sources = None
+        """The sources of a release, which runs the site and all commands; None for today's."""
 
     def create(self):
         """Make an emulated site at free ports, whose cars take a cent within a second or two."""
         page = f"http://127.0.0.1:{free_port()}"
         options = ["--emulated", "--yes", "--price", "9", "--time-zone", "UTC", "--address", page]
-        assert run_here("site", "new", self.folder, *options).returncode == 0
+        assert self._run("site", "new", self.folder, *options).returncode == 0
         self.edit(r"ws://127.0.0.1:\d+/ocpp\"", f'ws://127.0.0.1:{free_port()}/ocpp"\nsample_s = 1')
 
     def edit(self, pattern, replacement):
@@ -71,6 +74,8 @@ class Owner:
     def launch(self, words=("site", "run"), **options):
         start = subprocess.Popen if self.python else forked_process.start
         program = [self.python, "-m", "tangleway"] if self.python else [COMMAND]
+        if self.sources:
+            options["env"] = os.environ | {"PYTHONPATH": str(self.sources)}
         with self._log.open("w") as log:
             self.process = start(
                 [*program, *words], cwd=self.folder, stdout=log, stderr=log, **options
@@ -103,7 +108,14 @@ class Owner:
 
     def attempt(self, command):
         with chdir(self.folder):
-            return run_here(*shlex.split(command))
+            return self._run(*shlex.split(command))
+
+    def _run(self, *words):
+        if self.sources is None:
+            return run_here(*words)
+        command = [sys.executable, "-P", "-m", "tangleway", *words]
+        variables = os.environ | {"PYTHONPATH": str(self.sources)}
+        return subprocess.run(command, env=variables, capture_output=True, text=True, timeout=END_S)
 
     def do(self, command):
         """Run a command that must succeed. A refund just after its sale may have to wait."""

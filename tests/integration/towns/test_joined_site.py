@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.support.town_owners import owners_in
-from tests.integration.support.whole_site import owner_in, released_sources, wait_for
+from tests.integration.support.whole_site import owner_in, wait_for
 from tests.support.processes.mosquitto_server import MosquittoServer
 from tests.support.processes.running_command import run_here
 
@@ -209,27 +209,6 @@ def test_joined_site_with_its_own_key_file_creates_no_second_key_or_journal(town
     refund(mill, sale)
     assert (sale["network"], sell_to_anna(town, mill)["network"]) == ("pilot", "street")
     assert not {"journal.db", "charger.key"} & {each.name for each in Path("mill/data").iterdir()}
-
-
-@pytest.mark.slow
-def test_kiosk_of_an_earlier_release_keeps_its_credit_and_refunds_after_the_upgrade(
-    town, mill, tmp_path
-):
-    released = released_sources("7744058d", tmp_path / "sources")
-    mill.edit(r"^site_voltage_v .*\n", "")  # That release does not know the key.
-    join(town)
-    mill.start(env=os.environ | {"PYTHONPATH": str(released)})
-    town.type(f"ledger credit street {re.search(r'street1[a-z0-9]+', mill.said)[0]} 10000")
-    mill.card = mill.ask("kiosk card 5000")["code"]  # Without credit, the start has made none.
-    sale = sell_to_a_visitor(mill)
-    assert sale["network"] == "street"
-
-    mill.restart()
-    refund(mill, sale)
-    paid = Decimal(sale["EUR"]) * 10**6
-    wait_for(lambda: mill.ask("kiosk cards")["refunded"] == paid, "the refund on the card")
-    assert sell_to_a_visitor(mill)["network"] == "pilot"
-    assert "10000.00" in town.type(re.search("tangleway ledger cash-out .*", mill.said)[0])
 
 
 def test_refund_after_a_cash_out_names_the_top_up_that_makes_it_possible(town, mill):
