@@ -11,7 +11,6 @@ import tempfile
 from pathlib import Path
 
 from tests.released.stored import written
-
 from tests.support.town.shopper import CHARGE, PARK, Service, shopper
 from tests.support.town.shops import car_park, charger, open_shop
 from tests.support.town.town import Town
