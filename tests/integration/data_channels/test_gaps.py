@@ -119,4 +119,4 @@ async def test_last_releases_reader_reads_slices_with_absences_and_files_with_un
         assert await new.ended() == 0
     check = bench.start("verify", "city.jsonl", "--channel", bench.channel, sources=old)
     assert await check.ended() == 0, check.err
-    assert check.lines[0].startswith("valid: 4 genuine messages")
+    assert check.lines[-1].startswith("valid: 4 genuine messages")
