@@ -18,7 +18,7 @@ x-node: &node
   command: node --config /etc/tangleway/node.toml
   init: true  # so that a waiting node stops when asked to
   restart: always
-  stop_grace_period: 60s
+  stop_grace_period: 90s
   environment:
     TANGLEWAY_STORE: postgresql://tangleway@database:5432/tangleway
     TANGLEWAY_STANDBY: "true"
@@ -48,7 +48,7 @@ services:
     command: site run /sites/${SITE:-mill}
     init: true
     restart: always
-    stop_grace_period: 60s
+    stop_grace_period: 90s
     volumes: ["./sites:/sites"]
     ports: ["8080:8080", "9016:9016", "9201:9201"]  # the kiosk's page, OCPP 1.6, OCPP 2
     healthcheck:
@@ -72,7 +72,7 @@ services:
   database:
     image: postgres:15
     restart: always
-    stop_grace_period: 60s
+    stop_grace_period: 90s
     # The nodes wait for this service. Compose's own check would also stop a site, which has no .env.
     entrypoint:
       - sh

@@ -56,6 +56,14 @@ def split_login(url: str) -> tuple[str, dict[str, str]]:
     return address._replace(netloc=place).geturl(), {"Authorization": basic} if at else {}
 
 
+def retry_after_s(header: str, now_us: int) -> float:
+    """Read `Retry-After`, which is seconds or a date (RFC 9110, 10.2.3); 0 if it is neither."""
+    with suppress(ValueError, OverflowError):
+        date = parsedate_tz(header)
+        return max(0, mktime_tz(date) - now_us / US_PER_S if date else float(header))
+    return 0
+
+
 def reason_of(error: Exception) -> str:
     """Return why a request has failed, without the address that some errors quote."""
     if isinstance(error, OSError):
@@ -154,16 +162,8 @@ class HttpRequester:
             with suppress(OSError, HTTPException):  # The status matters more than its explanation.
                 content = self._read_body(cast("HTTPResponse", error.fp), until_us)
             error.close()
-            wait_s = self._wait_s(error.headers["Retry-After"] or "")
+            wait_s = retry_after_s(error.headers["Retry-After"] or "", self._now_us())
             return HttpAnswer(error.code, content, wait_s, error.headers)
-
-    def _wait_s(self, retry_after: str) -> float:
-        """Read `Retry-After`, which is seconds or a date (RFC 9110, 10.2.3); 0 if it is neither."""
-        with suppress(ValueError, OverflowError):
-            date = parsedate_tz(retry_after)
-            now_s = self._now_us() / US_PER_S
-            return max(0, mktime_tz(date) - now_s if date else float(retry_after))
-        return 0
 
     def _read_body(self, response: HTTPResponse, until_us: int) -> bytes:
         """Return the body of a response.

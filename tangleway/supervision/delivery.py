@@ -12,12 +12,13 @@ import time
 from collections.abc import Callable
 from http.client import HTTPException
 from importlib.util import find_spec
-from typing import NamedTuple
 from urllib.parse import parse_qs
 
+from ledger_core.errors import InputError
 from tangleway.basics.daemon_executor import DaemonExecutor
 from tangleway.basics.extra_libraries import broken_library
 from tangleway.basics.http_requests import HttpRequester, reason_of, split_login
+from tangleway.supervision.delivery_failure import Failure
 from tangleway.supervision.notification_text import Message
 
 EXTRA = "notify"
@@ -43,15 +44,6 @@ NTFY_PRIORITY_KEYS = frozenset({"x-priority", "priority", "prio", "p"})
 UNKNOWN_ADDRESS = "Apprise does not understand the address"
 
 
-class Failure(NamedTuple):
-    """Why a notification was not delivered."""
-
-    reason: str
-    is_refusal: bool = False
-    """Whether the service has answered. It may ban a client that keeps sending."""
-    retry_after_s: float = 0
-
-
 def needs_missing_extra(address: str) -> bool:
     """Return whether an address needs the extra `notify`, and that is not installed."""
     return _is_for_apprise(address) and find_spec("apprise") is None
@@ -67,7 +59,7 @@ def send_test_notification(address: str, sender: str) -> str:
         sender: The name of the site or car.
     """
     message = Message(f"{sender}: test", [f"This is a test. Alerts of {sender} will arrive here."])
-    failure = deliver(address, message, now_us=lambda: time.time_ns() // 1_000)
+    failure = deliver(address, message, now_us=_system_time_us)
     return failure.reason if failure else ""
 
 
@@ -75,7 +67,8 @@ def deliver(address: str, message: Message, *, now_us: Callable[[], int]) -> Fai
     """Send a notification; return None if it was accepted. This blocks, so use a thread."""
     if _is_for_apprise(address):
         try:
-            return DaemonExecutor().submit(_by_apprise, address, message).result(APPRISE_TIMEOUT_S)
+            sending = DaemonExecutor().submit(_by_apprise, address, message, now_us)
+            return sending.result(APPRISE_TIMEOUT_S)
         except TimeoutError:
             return Failure(f"no answer within {APPRISE_TIMEOUT_S:g} s")
         except _UnusableError as error:
@@ -89,7 +82,7 @@ def address_failure(address: str) -> Failure | None:
     if _is_web_address(address) or needs_missing_extra(address):
         return None
     try:
-        return _by_apprise(address, None)
+        return _by_apprise(address, None, _system_time_us)
     except _UnusableError as error:
         return Failure(str(error))
 
@@ -106,7 +99,11 @@ def _is_for_apprise(address: str) -> bool:
     return bool(WEBHOOK.match(address) if _is_web_address(address) else address)
 
 
-def _by_apprise(address: str, message: Message | None) -> Failure | None:
+def _system_time_us() -> int:
+    return time.time_ns() // 1_000
+
+
+def _by_apprise(address: str, message: Message | None, now_us: Callable[[], int]) -> Failure | None:
     """Send a message; without one, only check the address."""
     try:
         from tangleway.supervision import apprise_services
@@ -115,16 +112,20 @@ def _by_apprise(address: str, message: Message | None) -> Failure | None:
         raise _UnusableError(reason) from None
 
     sets_priority = not _has_priority(address)
-    refusal = None
+    failure = None
     try:
         service = apprise_services.service_at(address)
         if service is not None and message is not None:
-            refusal = apprise_services.send(service, message, sets_priority=sets_priority)
+            failure = apprise_services.send(
+                service, message, sets_priority=sets_priority, now_us=now_us
+            )
+    except InputError as error:
+        return Failure(str(error))
     except Exception as error:  # noqa: BLE001 (its text may quote the address)
         return Failure(f"Apprise has failed with {type(error).__name__}")
     if service is None:
         raise _UnusableError(UNKNOWN_ADDRESS)
-    return None if refusal is None else Failure(*refusal)
+    return failure
 
 
 def _has_priority(address: str) -> bool:

@@ -164,18 +164,29 @@ def chat_services():
 
 
 @contextmanager
-def mail_server():
-    """Run an SMTP server; yield Apprise's address for it, and the list of its mails."""
+def mail_server(**options):
+    """Run an SMTP server; yield Apprise's address for it, and the list of its mails.
+
+    It knows no mailbox whose name starts with `gone`.
+    """
     mails = []
 
     class Mailbox:
+        async def handle_RCPT(self, _server, _session, envelope, address, _options):  # noqa: N802
+            if address.startswith("gone"):
+                return "550 5.1.1 no such user"
+            envelope.rcpt_tos.append(address)
+            return "250 OK"
+
         async def handle_DATA(self, _server, _session, envelope):  # noqa: N802
             mail = message_from_bytes(envelope.content, policy=policy.default)
             mail.recipients = envelope.rcpt_tos
             mails.append(mail)
             return "250 OK"
 
-    server = Controller(Mailbox(), hostname="127.0.0.1", port=free_port(), server_hostname="mail")
+    server = Controller(
+        Mailbox(), hostname="127.0.0.1", port=free_port(), server_hostname="mail", **options
+    )
     server.start()
     try:
         people = "from=mill@example.org&to=owner@example.org"

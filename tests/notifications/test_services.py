@@ -185,7 +185,7 @@ def test_refusal_names_its_status_and_no_log_has_the_address(chat, shown, caplog
 def test_unreachable_mail_server_is_named_without_the_login():
     address = f"mailto://al:{SECRET}@127.0.0.1:{free_port()}?smtp=127.0.0.1&from=al@example.org"
 
-    assert send_test_notification(address, "mill") == "no connection to E-Mail, or a wrong login"
+    assert send_test_notification(address, "mill") == "no connection to E-Mail"
 
 
 def test_service_that_never_answers_fails_in_time(monkeypatch):

@@ -99,6 +99,17 @@ NOTIFY_FAILS = AlertKind(
     " address, restart the program.",
 )
 
+RECIPIENT_REFUSED = AlertKind(
+    code="recipient-refused",
+    severity=Severity.WARNING,
+    sales=Sales.GO_ON,
+    cause="one of the recipients did not get the latest notification",
+    remedy="check the recipients in the setting notify",
+    meaning="The others have received it, so it is not repeated. The warning ends when a"
+    " notification reaches all recipients.",
+    steps="Correct or remove that recipient in `notify`, and restart the program.",
+)
+
 NOTIFY_NEEDS_EXTRA = AlertKind(
     code="notify-needs-extra",
     severity=Severity.SOON,

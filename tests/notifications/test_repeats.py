@@ -1,0 +1,166 @@
+"""A notification reaches each recipient once, and a refusing service is left in peace."""
+
+import ssl
+import threading
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from unittest.mock import patch
+from urllib.parse import urlsplit
+
+import pytest
+import structlog
+from aiosmtpd.smtp import AuthResult
+from requests.adapters import HTTPAdapter
+
+from tangleway.alerts.alert import Alert
+from tangleway.basics.http_requests import ANSWER_S
+from tangleway.runtime.clock import ManualClock
+from tangleway.supervision import apprise_services
+from tangleway.supervision.delivery import address_failure, send_test_notification
+from tangleway.supervision.mail_addresses import SPELLING
+from tangleway.supervision.notifier import Notifier, Recipient
+from tests.integration.support.certificates import make_certificate
+from tests.notifications.receivers import DISCORD, GOTIFY, chat_services, mail_server
+
+# aiosmtpd warns about its own attribute, and about a login without STARTTLS.
+pytestmark = pytest.mark.filterwarnings("ignore:Session.login_data", "ignore:Requiring AUTH")
+
+ALERT = Alert(about="kiosk", problem="it is down: start it")
+PEOPLE = "from=mill@example.org&to=owner@example.org"
+
+
+async def play(address, minutes):
+    """Let an alert last for ten minutes; return the notifier."""
+    clock = ManualClock()
+    recipient = Recipient("mill", address, 120)
+    notifier = Notifier(recipient, clock=clock, log=structlog.get_logger(), save=lambda _: None)
+    for at_s in range(0, minutes * 60, 15):
+        await notifier.update([ALERT] if at_s < 600 else [])
+        await clock.advance(15)
+    return notifier
+
+
+def kinds_of(notifier):
+    return [each.kind for _, each in notifier.faults.problems()]
+
+
+@contextmanager
+def server_with_login(**options):
+    """Yield a mail server's port, its mails, and the logins that it has seen."""
+    logins = []
+
+    def check(_server, _session, _envelope, _mechanism, login):
+        logins.append((login.login.decode(), login.password.decode()))
+        return AuthResult(success=login.password == b"r@ght", handled=False)
+
+    with mail_server(authenticator=check, auth_require_tls=False, **options) as (address, mails):
+        yield urlsplit(address).port, mails, logins
+
+
+@pytest.fixture
+def tls(tmp_path, monkeypatch):
+    certificate, key = make_certificate(tmp_path)
+    monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    return context
+
+
+@pytest.mark.alerts("recipient-refused")
+@pytest.mark.cures("recipient-refused")
+@pytest.mark.parametrize("colleague", [",gone@example.org", "&cc=gone@example.org"])
+async def test_dead_mailbox_raises_a_warning_and_repeats_no_mail(colleague):
+    with mail_server() as (address, mails):
+        notifier = await play(address + colleague, 60)
+        assert ["ended:" in each["Subject"] for each in mails] == [False, True]
+        assert (kinds_of(notifier), notifier.is_failing) == (["recipient-refused"], False)
+
+        assert kinds_of(await play(address, 15)) == []
+
+
+async def test_mail_that_no_recipient_accepts_is_a_failure():
+    with mail_server() as (address, _):
+        assert (await play(address.replace("owner@", "gone@"), 5)).is_failing
+
+
+async def test_wrong_password_is_a_refusal_and_is_rarely_retried():
+    with server_with_login() as (port, _, logins):
+        notifier = await play(f"mailto://al:old@127.0.0.1:{port}?{PEOPLE}", 120)
+
+    assert "refuses the login" in notifier.faults["notify"]
+    assert len(logins) <= 2 * 10  # Each attempt tries two mechanisms.
+
+
+@pytest.mark.parametrize("scheme", ["http", "gotify"])
+async def test_service_is_not_asked_again_before_its_retry_after(scheme):
+    requests = []
+
+    class Busy(BaseHTTPRequestHandler):
+        def do_POST(self):
+            requests.append(self.rfile.read(int(self.headers["Content-Length"])))
+            self.send_response(429)
+            self.send_header("Retry-After", "3600")
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Busy) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            await play(f"{scheme}://127.0.0.1:{server.server_port}/topic", 65)
+        finally:
+            server.shutdown()
+    assert len(requests) == 2
+
+
+def request_to(address):
+    """Return the address and the time limits of the request that a chat service gets."""
+    with chat_services():
+        send = HTTPAdapter.send
+        with patch.object(HTTPAdapter, "send", autospec=True, side_effect=send) as spy:
+            assert send_test_notification(address, "mill") == ""
+    return spy.call_args.args[1].url, spy.call_args.kwargs["timeout"]
+
+
+def test_apprise_waits_as_long_as_our_own_requests():
+    assert request_to(GOTIFY)[1] == (ANSWER_S, ANSWER_S)
+
+
+def test_discord_gets_the_thread_of_a_copied_webhook():
+    assert request_to(f"{DISCORD}?thread_id=77")[0].endswith("thread_id=77")
+
+
+def test_login_may_be_a_mail_address(tls):
+    with server_with_login(tls_context=tls) as (port, mails, logins):
+        address = f"mailtos://mill@example.org:r%40ght@127.0.0.1:{port}?{PEOPLE}"
+        assert send_test_notification(address, "mill") == ""
+    assert (len(mails), logins) == (1, [("mill@example.org", "r@ght")])
+
+
+def test_port_465_has_tls_from_the_first_byte(tls, monkeypatch):
+    assert (
+        apprise_services.service_at(f"mailtos://al:x@127.0.0.1:465?{PEOPLE}").secure_mode == "ssl"
+    )
+
+    with server_with_login(ssl_context=tls) as (port, mails, _):
+        monkeypatch.setattr(apprise_services, "IMPLICIT_TLS_PORT", port)  # Only root gets 465.
+        address = f"mailtos://al:r%40ght@127.0.0.1:{port}?{PEOPLE}"
+        assert (send_test_notification(address, "mill"), len(mails)) == ("", 1)
+
+
+def test_unknown_certificate_is_named_and_gets_no_password(tls, monkeypatch):
+    monkeypatch.delenv("SSL_CERT_FILE")
+    with server_with_login(tls_context=tls) as (port, _, logins):
+        reason = send_test_notification(f"mailtos://al:x@127.0.0.1:{port}?{PEOPLE}", "mill")
+    assert (reason, logins) == ("the certificate of E-Mail is not trusted", [])
+
+
+@pytest.mark.parametrize("password", ["Sun@127.0.0.2", "a#b", "a:b", "a/b", "a?b"])
+def test_password_that_apprise_would_misread_is_refused_before_it_is_sent(password):
+    with server_with_login() as (port, _, logins):
+        address = f"mailto://mill:{password}@127.0.0.1:{port}?{PEOPLE}"
+        assert address_failure(address).reason == SPELLING
+        assert send_test_notification(address, "mill") == SPELLING
+    assert logins == []
