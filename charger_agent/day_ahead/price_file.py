@@ -9,6 +9,7 @@ from structlog.typing import FilteringBoundLogger
 from charger_agent.day_ahead.known_prices import KnownPrices
 from charger_agent.day_ahead.reading import PriceDelivery, PriceReader
 from ledger_core import InputError
+from tangleway.basics.user_files import SERIES_BYTES_MAX, read_file
 from tangleway.capacity import QuarterClock
 from tangleway.table_readers import WORKBOOKS
 
@@ -54,7 +55,8 @@ class PriceFile(KnownPrices):
             self._set_problem(str(error))
         except OSError as error:
             self._stamp = None  # It may become readable without being changed.
-            self._set_problem((error.strerror or str(error)).lower())
+            why = error.strerror or str(error)
+            self._set_problem(why[:1].lower() + why[1:])
 
     def _new_content(self, *, at_once: bool) -> PriceDelivery | None:
         """Return the file's prices; None if it is unchanged, or is still being read."""
@@ -62,7 +64,7 @@ class PriceFile(KnownPrices):
             status = self._path.stat()
             if (stamp := (status.st_ino, status.st_mtime_ns, status.st_size)) == self._stamp:
                 return None
-            content = self._path.read_bytes()
+            content = read_file(self._path, SERIES_BYTES_MAX)
             self._stamp = stamp
             read = partial(self._reader.read, content, name=self._name, now=self._now())
             if at_once or (len(content) <= READ_AT_ONCE_MAX and not content.startswith(WORKBOOKS)):

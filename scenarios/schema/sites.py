@@ -14,6 +14,7 @@ from scenarios.schema.demo_keys import demo_key
 from scenarios.schema.document import Scenario
 from scenarios.schema.member_tables import Member, own_settings
 from tangleway.basics.add_ons import load_add_on
+from tangleway.basics.user_files import SETTINGS_BYTES_MAX, read_file
 from tangleway.capacity import MeterSettings, OperatorSettings
 from tangleway.capacity.simulated_meter import SimulatedMeterOptions
 from tangleway.capacity.simulated_operator import SimulatedOperator
@@ -110,7 +111,7 @@ def sun_w(sun: SunSettings | None) -> tuple[int, ...]:
     """
     if sun is None or not sun.file:
         return sun.surplus_w if sun else ()
-    content = Path(sun.file).read_bytes()
+    content = read_file(Path(sun.file), SETTINGS_BYTES_MAX)
     return tuple(load_add_on("community", "surplus").UsualSurplus.parse(content).powers_w)
 
 

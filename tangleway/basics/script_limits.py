@@ -11,8 +11,6 @@ TABLE_ROWS_MAX = 20_000_000
 ITERATOR_ROWS_MAX = 2_000_000
 """An iterator with more rows is taken for endless."""
 
-UNPACKED_BYTES_MAX = 1 << 30
-
 NESTING_MIN = 200
 """So many levels of dicts and lists always work. The limit is that of Python's recursion."""
 

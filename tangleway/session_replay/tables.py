@@ -18,9 +18,9 @@ from ledger_core import InputError
 from tangleway.basics.script_limits import (
     ITERATOR_ROWS_MAX,
     TABLE_ROWS_MAX,
-    UNPACKED_BYTES_MAX,
     refusing_excess,
 )
+from tangleway.basics.user_files import TABLE_BYTES_MAX, read_file, unpacked
 from tangleway.table_readers import (
     WORKBOOKS,
     TextTable,
@@ -30,11 +30,11 @@ from tangleway.table_readers import (
     table_text,
 )
 
-PIECE_BYTES = 1 << 22
-
-# The first bytes of these formats.
-GZIP = b"\x1f\x8b"
 PARQUET = b"PAR1"
+"""The first bytes of that format."""
+
+START_BYTES = 4_096
+"""How much of a file shows its format."""
 
 _EMPTY = frozenset({"nan", "NaT", "<NA>", "None"})
 """The texts of missing values in Python, NumPy and pandas."""
@@ -106,31 +106,16 @@ def _check_rows(count: int, what: object) -> None:
 
 def _file_table(file: str | os.PathLike[str]) -> str | TextTable:
     try:
-        with Path(file).expanduser().open("rb") as source:
-            is_packed = source.peek().startswith(GZIP)
-            content = _content(gzip.GzipFile(fileobj=source) if is_packed else source, file)
+        content = unpacked(read_file(Path(file).expanduser(), TABLE_BYTES_MAX))
     except (gzip.BadGzipFile, EOFError, zlib.error) as error:
         raise InputError(f"{file} is damaged or cut off ({error}): get it again") from error
     except OSError as error:
         raise InputError(f"cannot read {file}: {error.strerror}") from error
+    if row_end := _row_end(content[:START_BYTES]):
+        _check_rows(content.count(row_end) - 1, file)  # One is the heading.
     if content.startswith(PARQUET):
         return table_of(_parquet_table(content, file), os.fspath(file))
     return table_text(content, name=os.fspath(file))
-
-
-def _content(source: io.BufferedIOBase, file: object) -> bytes:
-    """Read a file in pieces, and stop as soon as it is too large."""
-    content = io.BytesIO()
-    rows = 0
-    row_end = None
-    while piece := source.read(PIECE_BYTES):
-        row_end = _row_end(piece) if row_end is None else row_end
-        rows += piece.count(row_end) if row_end else 0
-        _check_rows(rows - 1, file)  # One is the heading.
-        content.write(piece)
-        if isinstance(source, gzip.GzipFile) and content.tell() > UNPACKED_BYTES_MAX:
-            raise InputError(f"{file} contains more than 1 GB: unpack it first")
-    return content.getvalue()
 
 
 def _row_end(beginning: bytes) -> bytes:

@@ -12,6 +12,7 @@ from tangleway.basics.commands import command_line
 from tangleway.basics.denied_files import why_unreadable
 from tangleway.basics.platforms import GROUP_AND_OTHERS, is_open_to
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.user_files import FileTooLargeError, read_opened
 from tangleway.settings.errors import KeyFileError
 
 SEED_SIZE = 32
@@ -70,7 +71,9 @@ def _read_private(path: Path) -> bytes:
                 raise KeyFileError(
                     f"{path}: other users can read this key file: run chmod 600 {path}"
                 )
-            return file.read(KEY_FILE_SIZE_MAX + 1)
+            return read_opened(file, KEY_FILE_SIZE_MAX)
+    except FileTooLargeError as error:
+        raise KeyFileError(f"{_not_a_key(path)} ({error.strerror})") from error
     except FileNotFoundError as error:
         raise KeyFileError(
             f"{path}: this key file does not exist: name another one, or create it with"
@@ -80,14 +83,18 @@ def _read_private(path: Path) -> bytes:
         raise KeyFileError(f"{path}: cannot read the key file: {why_unreadable(error)}") from error
 
 
-def _parse_seed(text: bytes, path: str | Path) -> bytes:
-    """Return the seed in a key file's text."""
-    invalid = KeyFileError(
+def _not_a_key(path: str | Path) -> str:
+    return (
         f"{path}: a key file must contain exactly {2 * SEED_SIZE} hexadecimal digits: restore it"
         " from a copy, or create a new one"
     )
+
+
+def _parse_seed(text: bytes, path: str | Path) -> bytes:
+    """Return the seed in a key file's text."""
+    invalid = KeyFileError(_not_a_key(path))
     digits = text.strip()
-    if len(text) > KEY_FILE_SIZE_MAX or len(digits) != 2 * SEED_SIZE:
+    if len(digits) != 2 * SEED_SIZE:
         raise invalid
     try:
         return bytes.fromhex(digits.decode("ascii"))

@@ -5,7 +5,9 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from tangleway.basics.private_files import narrow
+from tangleway.basics.user_files import read_file
 from tangleway.settings.errors import SettingsError
+from tangleway.settings.texts import text_of
 
 HIDDEN = "***"
 """Replacement for a secret."""
@@ -69,20 +71,16 @@ def read_password(path: str | Path) -> str:
     file = Path(path).expanduser()
     try:
         narrow(file)
-        with file.open("rb") as opened:
-            content = opened.read(PASSWORD_SIZE_MAX + 1)
-        if len(content) <= PASSWORD_SIZE_MAX:
-            return content.decode().strip()
+        return text_of(read_file(file, PASSWORD_SIZE_MAX)).strip()
     except OSError as error:
         raise SettingsError(
             f"{path}: cannot read the password ({error.strerror}): name the file that has it"
         ) from error
-    except UnicodeDecodeError:
-        pass
-    raise SettingsError(
-        f"{path}: there is no password in this file: write it there, and nothing else, as UTF-8"
-        " text"
-    )
+    except UnicodeError:
+        raise SettingsError(
+            f"{path}: there is no password in this file: write it there, and nothing else, as UTF-8"
+            " text"
+        ) from None
 
 
 def _without_secret(found: re.Match[str]) -> str:

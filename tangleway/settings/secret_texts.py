@@ -8,7 +8,9 @@ from difflib import get_close_matches
 from pathlib import Path
 from urllib.parse import quote, quote_plus, unquote
 
+from tangleway.basics.user_files import read_file
 from tangleway.settings.passwords import HIDDEN, PASSWORD_SIZE_MAX, is_secret
+from tangleway.settings.texts import text_of
 
 SECRET_LENGTH_MIN = 4
 """A shorter secret is only masked in its own field, because it also occurs in other texts."""
@@ -201,8 +203,8 @@ def _secrets_in_address(address: str, folder: Path) -> Iterator[str]:
 def _content_of(file: Path) -> str:
     """Return the password in a file; empty if it has none, which its user reports."""
     with suppress(OSError, ValueError, RuntimeError):
-        if (path := file.expanduser()).is_file() and path.stat().st_size <= SECRET_LENGTH_MAX:
-            return path.read_text("utf-8").strip()
+        if (path := file.expanduser()).is_file():
+            return text_of(read_file(path, SECRET_LENGTH_MAX)).strip()
     return ""
 
 

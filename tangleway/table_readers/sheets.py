@@ -12,7 +12,7 @@ import io
 from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 
-from tangleway.settings import text_of
+from tangleway.settings.texts import WESTERN, text_of
 from tangleway.table_readers.documents import document_table
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.markup import markup_text
@@ -38,10 +38,7 @@ CountColumns = Callable[[Sequence[str]], int]
 
 
 def table_text(content: bytes, *, name: str) -> str:
-    """Return a table as text, from any encoding, or from the sheets of a workbook.
-
-    The only important characters beyond ASCII are currency symbols, so the Western Windows encoding
-    is good enough, and a damaged byte does no harm.
+    """Return a table as text, from Unicode or cp1252, or from the sheets of a workbook.
 
     Args:
         content: The file's content.
@@ -57,19 +54,12 @@ def table_text(content: bytes, *, name: str) -> str:
 
         return workbook_text(content, name=name)
     try:
-        return text_of(content)
-    except UnicodeDecodeError as error:
-        if error.encoding != "utf-8":
-            raise PastFileError(
-                f"{name} begins as {error.encoding.upper()} text, but is damaged or cut off: export"
-                " it again"
-            ) from error
-
-        text = content.decode("utf-8", "replace")
-        beyond_ascii = len(text) - len(content.decode("ascii", "ignore"))
-        if text.count("\ufffd") * 2 > beyond_ascii:  # Most of them are invalid: this is not UTF-8.
-            text = content.decode("cp1252", "replace")
-        return text_of(text.encode())
+        return text_of(content, WESTERN)
+    except UnicodeError as error:
+        raise PastFileError(
+            f"{name} is damaged or cut off, or is UTF-16 without a byte-order mark: export it"
+            " again, or save it as UTF-8"
+        ) from error
 
 
 def read_sheet(

@@ -10,6 +10,7 @@ import gc
 import io
 import subprocess
 import sys
+import zipfile
 from collections.abc import Iterator
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
@@ -17,6 +18,7 @@ from datetime import date, datetime, time, timedelta
 import msgspec
 from python_calamine import CalamineError, PasswordError, SheetTypeEnum, load_workbook
 
+from tangleway.basics.user_files import UNPACKED_BYTES_MAX, size_text
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.tables import SHEET, cell_text
 
@@ -65,6 +67,13 @@ def workbook_cells(content: bytes, *, name: str) -> list[list[list[str | float]]
 
 def _read_separately(content: bytes, *, name: str, form: str) -> bytes:
     """Run `_main` in a new process, and return its output; `form` is "text" or "cells"."""
+    with (
+        suppress(zipfile.BadZipFile, RuntimeError, ValueError),
+        zipfile.ZipFile(io.BytesIO(content)) as archive,
+    ):
+        if sum(each.file_size for each in archive.infolist()) > UNPACKED_BYTES_MAX:
+            limit = size_text(UNPACKED_BYTES_MAX)
+            raise PastFileError(f"{name} unpacks to more than the limit of {limit}: split it")
     reading = subprocess.run(  # noqa: S603 (this Python, and this module)
         [sys.executable, "-P", "-m", __name__, name, form],
         input=content,

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from tangleway.basics.platforms import GROUP_AND_OTHERS, is_open_to
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.user_files import read_opened
 from tangleway.basics.whole_files import settle_folder
 from tangleway.wallet.errors import (
     SecretFileError,
@@ -69,20 +70,13 @@ def read_secret(path: Path) -> bytes:
                 raise SecretFileExposedError(
                     f"{path}: other users can read or change this file: run chmod 600 {path}"
                 )
-            content = file.read(SECRET_FILE_SIZE_MAX + 1)
+            return read_opened(file, SECRET_FILE_SIZE_MAX)
     except FileNotFoundError as error:
         raise SecretFileMissingError(
             f"{path}: this file does not exist: name another one."
         ) from error
     except OSError as error:
         raise SecretFileError(f"{path}: cannot be read: {error.strerror}.") from error
-
-    if len(content) > SECRET_FILE_SIZE_MAX:
-        raise SecretFileError(
-            f"{path}: this file is larger than {SECRET_FILE_SIZE_MAX} bytes, so it has no"
-            " secret: name another one."
-        )
-    return content
 
 
 def _exists_error(path: Path) -> SecretFileExistsError:

@@ -203,7 +203,7 @@ def _typed() -> list[Target]:
                 quantity(_text(data), unit, is_whole=True)
 
     def text(data: bytes) -> None:
-        with contextlib.suppress(UnicodeDecodeError):  # Whoever reads the file names it.
+        with contextlib.suppress(UnicodeError):  # Whoever reads the file names it.
             unfenced(text_of(data))
 
     return [

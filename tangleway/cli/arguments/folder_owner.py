@@ -5,13 +5,14 @@ This happens before the command runs, so it only looks at names and owners, and 
 
 import json
 import os
-import tomllib
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from tangleway import settings
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
+from tangleway.basics.user_files import DOCUMENT_BYTES_MAX, SETTINGS_BYTES_MAX, read_file
 
 PROGRAMS = frozenset({"node", "validator", *AGENT_PROGRAMS})
 
@@ -134,8 +135,9 @@ def _place_of_backup(sources: list[Path], outputs: list[Path]) -> Path | None:
 
 def _root_of(backup: Path) -> Iterator[Path]:
     """Yield the folder from which a backup was made, unless the backup is damaged."""
-    with suppress(OSError, ValueError, LookupError, TypeError):
-        yield Path(json.loads((backup / MANIFEST).read_bytes())["root"]).absolute()
+    with suppress(OSError, ValueError, LookupError, TypeError, RecursionError):
+        manifest = json.loads(read_file(backup / MANIFEST, DOCUMENT_BYTES_MAX))
+        yield Path(manifest["root"]).absolute()
 
 
 def _place_around(folder: Path) -> Path | None:
@@ -190,9 +192,10 @@ def _data_places(folder: Path, files: list[Path]) -> Iterator[tuple[Path, Path]]
         note = file.with_name(f"{file.name}.data")
         with suppress(OSError, ValueError):
             if note.is_file():
-                yield note, folder / note.read_text("utf-8").removesuffix("\n")
-        with suppress(OSError, ValueError):
-            table = tomllib.loads(file.read_text("utf-8-sig"))
+                noted = read_file(note, SETTINGS_BYTES_MAX).decode()
+                yield note, folder / noted.removesuffix("\n")
+        with suppress(settings.SettingsError, ValueError):
+            table = settings.read_table(file)
             for key in ("data", "journal"):
                 if isinstance(table.get(key), str):
                     data = folder / table[key]

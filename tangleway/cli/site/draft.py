@@ -23,6 +23,7 @@ from charger_agent.drivers.phases import phases_by_rating
 from ledger_core import TOKEN, Currency, InputError, using_currency
 from parking_agent.settings import BAYS_MAX
 from tangleway.basics.terminal_lines import remark
+from tangleway.basics.user_files import SETTINGS_BYTES_MAX, read_file
 from tangleway.cli.site.join import check_currency
 from tangleway.cli.site.new_tables import car_park_hint, car_park_tables, toll_gate_tables
 from tangleway.cli.site.own_driver import EXAMPLE_OPTIONS
@@ -150,7 +151,9 @@ class SiteDraft(msgspec.Struct):
             check_currency(self._currency, self.invitation)
         with suppress(OSError):
             for other in folder.absolute().parent.glob(f"*/{SITE_FILE}"):
-                self.taken_ports.update(map(int, re.findall(rb":([0-9]{4})\b", other.read_bytes())))
+                self.taken_ports.update(
+                    map(int, re.findall(rb":([0-9]{4})\b", read_file(other, SETTINGS_BYTES_MAX)))
+                )
 
     def open_questions(self) -> list[str]:
         """Return the keys of the questions that have no answer yet."""

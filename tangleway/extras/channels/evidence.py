@@ -22,7 +22,7 @@ from tangleway.basics.whole_files import whole_file
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.frames import HASH_SIZE
 from tangleway.extras.channels.private_log import append_line, end_last_line
-from tangleway.settings.texts import encoding_of
+from tangleway.settings.texts import decoded
 
 LINE_SIZE_MAX = 64 * 1024 * 1024
 """Maximum length of a line. A segment with the largest possible messages has 45 MB in Base64.
@@ -155,18 +155,23 @@ class EvidenceFile:
 def _convert_to_utf8(path: Path) -> None:
     """Convert a file that an editor has saved as UTF-16, so that lines can be appended."""
     with path.open("rb") as file:
-        if encoding_of(file.read(4)) == "utf-8":
+        if not _wide_encoding(file.read(4)):
             return
     with whole_file(path) as converted:
         make_private(Path(converted.name))
         converted.writelines(_lines(path))
 
 
+def _wide_encoding(start: bytes) -> str:
+    """Return the encoding of a file whose first four bytes show UTF-16 or UTF-32; else nothing."""
+    found = decoded(start, ("utf_16", "utf_32"))
+    return found.encoding if found is not None and found.bom else ""
+
+
 def _lines(path: Path) -> Iterator[bytes]:
     """Yield the lines of a file in UTF-8."""
     with path.open("rb") as file:
-        encoding = encoding_of(file.peek(4)[:4])
-        if encoding == "utf-8":
+        if not (encoding := _wide_encoding(file.peek(4)[:4])):
             yield from iter(lambda: file.readline(LINE_SIZE_MAX), b"")
             return
         with io.TextIOWrapper(file, encoding, errors="replace") as text:

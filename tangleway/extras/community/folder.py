@@ -25,6 +25,7 @@ from pathlib import Path
 import msgspec
 
 from tangleway.basics.private_files import public_files
+from tangleway.basics.user_files import SERIES_BYTES_MAX, SETTINGS_BYTES_MAX, read_file
 from tangleway.basics.whole_files import settle_folder, write_whole
 from tangleway.basics.workbooks import csv_text, write_workbook
 from tangleway.extras.community.bills import MemberBill, MonthBills, month_bills
@@ -45,9 +46,6 @@ from tangleway.settings import load, settings_warnings
 
 SETTINGS_FILE = "community.toml"
 SUN_FILE = "sun.csv"
-
-FILE_SIZE_MAX = 200 << 20
-"""Maximum size of a file with readings: a row for each reading of 1,000 meters. [bytes]"""
 
 TABLE_SUFFIXES = frozenset({".csv", ".tsv", ".txt", ".xlsx", ".xlsm", ".xlsb", ".xls", ".ods"})
 
@@ -154,7 +152,10 @@ class MonthFolder:
     def _write_usual_surplus(self, result: MonthBills) -> None:
         """Write `sun.csv`, unless it is from a later month."""
         with suppress(OSError, CommunityError):
-            if UsualSurplus.parse(self._sun_file.read_bytes()).month.name > self.month.name:
+            if (
+                UsualSurplus.parse(read_file(self._sun_file, SETTINGS_BYTES_MAX)).month.name
+                > self.month.name
+            ):
                 return
         with public_files():  # The charging site may run as another user.
             write_whole(self._sun_file, usual_surplus(self.settings, result).encode())
@@ -165,9 +166,9 @@ class MonthFolder:
         for number in range(1, len(self._issues) + 1):
             path = self._path / f"bills-{number}" / _INDEX_FILE
             try:
-                for name in msgspec.json.decode(path.read_bytes(), type=list[str]):
+                for name in msgspec.json.decode(read_content(path), type=list[str]):
                     path = path.with_name(name)
-                    bill = parse_bill(path.read_bytes())
+                    bill = parse_bill(read_content(path))
                     if latest and (sums := next(reversed(latest.values())).sums) == bill.sums:
                         bill = msgspec.structs.replace(bill, sums=sums)  # One copy is enough.
                     before = latest.pop(bill.member, None)
@@ -216,14 +217,9 @@ def read_content(path: Path) -> bytes:
         CommunityError: It cannot be read, or is too large.
     """
     try:
-        with path.open("rb") as file:
-            # Reading reserves as much memory as is asked for. A pipe has no size.
-            content = file.read(min(path.stat().st_size or FILE_SIZE_MAX, FILE_SIZE_MAX) + 1)
+        return read_file(path, SERIES_BYTES_MAX)
     except OSError as error:
         raise CommunityError(f"cannot read {path}: {error.strerror}") from error
-    if len(content) > FILE_SIZE_MAX:
-        raise CommunityError(f"{path} has more than {FILE_SIZE_MAX >> 20} MB: split it")
-    return content
 
 
 def _issued_files(result: MonthBills) -> Iterator[tuple[str, bytes]]:

@@ -14,7 +14,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, count, islice, pairwise
-from typing import Any, AnyStr, Self
+from typing import Any, Self
 
 import numpy as np
 from numpy.typing import NDArray
@@ -50,7 +50,7 @@ CELLS_MAX = 60_000_000
 meters. Each takes four bytes."""
 
 _PIECE_SIZE = 1 << 20
-"""How much of a text is decoded at once. [bytes]"""
+"""How much of a text is split into lines at once. [characters]"""
 
 _ROWS_AT_ONCE = 200
 """How many rows exist as Python objects at a time."""
@@ -171,13 +171,10 @@ def is_numeric(cell: Cell) -> bool:
 
 
 def _text_rows(content: bytes, name: str) -> Iterator[Row]:
+    text = table_text(content, name=name)
+
     def rows(separator: str) -> Iterator[Row]:
-        texts: Iterable[str]
-        if b"\0" in content[:_PIECE_SIZE]:  # UTF-16 cannot be cut at any byte.
-            texts = _pieces(table_text(content, name=name), "\n")
-        else:
-            texts = (table_text(piece, name=name) for piece in _pieces(content, b"\n"))
-        lines = chain.from_iterable(io.StringIO(text, newline=None) for text in texts)
+        lines = chain.from_iterable(map(io.StringIO, _pieces(text)))
         return csv.reader(lines, delimiter=separator, skipinitialspace=True)
 
     def rows_with_time(separator: str) -> int:
@@ -188,10 +185,10 @@ def _text_rows(content: bytes, name: str) -> Iterator[Row]:
     return rows(max(";\t|,", key=rows_with_time))
 
 
-def _pieces(whole: AnyStr, line_end: AnyStr) -> Iterator[AnyStr]:
+def _pieces(whole: str) -> Iterator[str]:
     start = 0
     while start < len(whole):
-        end = whole.find(line_end, start + _PIECE_SIZE) + 1 or len(whole)
+        end = whole.find("\n", start + _PIECE_SIZE) + 1 or len(whole)
         yield whole[start:end]
         start = end
 

@@ -4,10 +4,11 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
+from tangleway.basics.user_files import read_file
 from tangleway.settings import KeyFileError, text_of
 
 KEY_SIZE_MAX = 1024
-"""How much of a key file is read; Stripe's keys have up to 255 characters. [bytes]"""
+"""Maximum size of a key file; Stripe's keys have up to 255 characters. [bytes]"""
 
 
 def is_test_key(key: str) -> bool:
@@ -28,10 +29,9 @@ def read_stripe_key(file: Path) -> str:
     """
     try:
         is_private = not file.stat().st_mode & 0o077
-        with file.open("rb") as opened:
-            key = text_of(opened.read(KEY_SIZE_MAX)).strip()
-    except UnicodeDecodeError:
-        key = ""
+        key = text_of(read_file(file, KEY_SIZE_MAX)).strip()
+    except UnicodeError as error:
+        raise KeyFileError(f"{file}: {error}") from None
     except OSError as error:
         raise KeyFileError(
             f"cannot read {file} ({error.strerror}): correct the setting stripe_key_file"

@@ -19,6 +19,7 @@ from typing import NamedTuple
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core import Currency, InputError
+from tangleway.basics.user_files import LIST_BYTES_MAX, read_file
 from tangleway.kiosk.members.badges import other_notations, plain_badge
 from tangleway.kiosk.members.charge_requests import read_charge_request
 from tangleway.kiosk.members.headings import (
@@ -34,9 +35,6 @@ from tangleway.table_readers import table_text
 
 SEPARATORS = ";\t,"
 """The comma is last, because it may be the decimal mark."""
-
-FILE_SIZE_MAX = 5_000_000
-"""Maximum size of the file: fifty thousand members. [bytes]"""
 
 NAME_LENGTH_MAX = 100
 """[characters]"""
@@ -116,9 +114,7 @@ class MemberFile:
         try:
             status = self.path.stat()
             if (version := (status.st_ino, status.st_mtime_ns, status.st_size)) != self._version:
-                if status.st_size > FILE_SIZE_MAX:
-                    raise InputError(f"it has more than {FILE_SIZE_MAX:,} bytes")  # noqa: TRY301
-                text = table_text(self.path.read_bytes(), name=self.path.name)
+                text = table_text(read_file(self.path, LIST_BYTES_MAX), name=self.path.name)
                 self._content = read_members(text, self._currency)
                 self._version = version
         except FileNotFoundError:
@@ -216,7 +212,8 @@ def names_and_badges(file: Path) -> tuple[set[str], set[str]]:
         OSError: The file cannot be read.
         csv.Error: It is not a table.
     """
-    heading, table = _heading_and_rows(table_text(file.read_bytes(), name=file.name))
+    text = table_text(read_file(file, LIST_BYTES_MAX), name=file.name)
+    heading, table = _heading_and_rows(text)
     rows = [cells for _, cells in _entries(table, column_places(heading, list(table.values())))]
     return {each["name"] for each in rows}, {each["badge"] for each in rows}
 

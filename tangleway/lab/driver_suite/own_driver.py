@@ -9,7 +9,6 @@ import asyncio
 import importlib
 import random
 import sys
-import tomllib
 from pathlib import Path
 from typing import Any, Self
 
@@ -18,6 +17,7 @@ import pytest
 from charger_agent import ChargerDriver, DriverSetup, load_driver
 from tangleway.lab.driver_suite.charger_suite import ChargerRig
 from tangleway.runtime import SystemClock
+from tangleway.settings import SettingsError, read_table
 
 POWER_W_MAX = 11_000
 """Rated power if the options have none. [W]"""
@@ -47,9 +47,9 @@ def read_options(config: pytest.Config) -> dict[str, Any]:
     if file is None:
         return {}
     try:
-        return tomllib.loads(Path(file).read_text("utf-8"))
-    except (OSError, tomllib.TOMLDecodeError) as error:
-        raise pytest.UsageError(f"cannot read {file}: {error}") from error
+        return read_table(file)
+    except SettingsError as error:
+        raise pytest.UsageError(f"cannot read {error}") from error
 
 
 def select(config: pytest.Config, items: list[pytest.Item]) -> None:

@@ -21,6 +21,7 @@ from ledger_core import (
     has_signed_change,
     policy_terms,
 )
+from tangleway.basics.user_files import SETTINGS_BYTES_MAX, read_file
 from tangleway.basics.whole_files import write_whole
 from tangleway.node.errors import PolicyFileError
 from tangleway.settings import text_of
@@ -60,7 +61,7 @@ def read_change(file: Path) -> tuple[Note, PolicyChange]:
         PolicyFileError: The file cannot be read, or is not a change of policy.
     """
     try:
-        note = Note.parse(text_of(file.read_bytes()).encode())
+        note = Note.parse(text_of(read_file(file, SETTINGS_BYTES_MAX)).encode())
         return note, PolicyChange.parse(note.text)
     except OSError as error:
         raise PolicyFileError(f"{file} cannot be read: {error.strerror}.") from error

@@ -25,6 +25,7 @@ import msgspec
 from ledger_core import DamagedError, InputError, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.basics.commands import command_line
+from tangleway.basics.user_files import DOCUMENT_BYTES_MAX, read_file
 from tangleway.basics.whole_files import settle_folder, whole_file, write_whole
 from tangleway.operations.folders.program_files import (
     CARD_FOLDERS,
@@ -119,13 +120,13 @@ def read_manifest(backup: Path) -> BackupManifest:
     file = backup / MANIFEST
     try:
         finish_rearranging(backup)
-        return msgspec.json.decode(file.read_bytes(), type=BackupManifest)
+        return msgspec.json.decode(read_file(file, DOCUMENT_BYTES_MAX), type=BackupManifest)
     except OSError as error:
         raise InputError(
             f"cannot read {file} ({error.strerror}): name a folder that `backup` has made;"
             f" for one of `ledger backup`, use {command_line('ledger', 'restore', file.parent)}"
         ) from error
-    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise DamagedError(f"{file} is damaged ({error}): use another backup") from error
 
 

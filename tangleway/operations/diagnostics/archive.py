@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from charger_agent.staff import SiteView
 from ledger_core import TanglewayError
+from tangleway.basics.user_files import SETTINGS_BYTES_MAX, read_file
 from tangleway.basics.whole_files import whole_file
 from tangleway.operations.diagnostics.redaction import Redaction
 from tangleway.operations.diagnostics.sources import event_lines, log_lines, trace_lines
@@ -167,7 +168,8 @@ def _redaction_of(evidence: SiteEvidence, views: Iterable[SiteView]) -> Redactio
     if evidence.table:
         secrets = secrets_in(evidence.table, file.parent)
     else:
-        secrets = secrets_in_broken(file.read_text("utf-8", errors="replace"), file.parent)
+        text = read_file(file, SETTINGS_BYTES_MAX).decode(errors="replace")
+        secrets = secrets_in_broken(text, file.parent)
     return Redaction(secrets=secrets, names=names, badges=badges)
 
 

@@ -13,6 +13,7 @@ import msgspec
 
 from ledger_core import TanglewayError
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
+from tangleway.basics.user_files import SETTINGS_BYTES_MAX, read_file
 from tangleway.basics.whole_files import write_whole
 from tangleway.dashboard import state_folder
 from tangleway.operations.folders.network_currency import AGENTS
@@ -127,7 +128,9 @@ def noted_folder(settings_file: Path) -> Path | None:
 def last_folder(settings_file: Path) -> Path | None:
     """Return the site folder of the last start with these settings, even if it is lost."""
     try:
-        noted = folder_note(settings_file).read_text("utf-8").removesuffix("\n")
+        noted = (
+            read_file(folder_note(settings_file), SETTINGS_BYTES_MAX).decode().removesuffix("\n")
+        )
     except (OSError, UnicodeDecodeError):
         return None
     return (settings_file.parent / noted).resolve() if noted else None

@@ -10,6 +10,7 @@ from urllib.parse import quote, urlsplit
 import msgspec
 
 from ledger_core import KeyFormatError, KeyPair, VerifierKey, validator_key
+from tangleway.basics.user_files import SETTINGS_BYTES_MAX, FileTooLargeError, read_file
 from tangleway.node import NodeSettings, read_genesis, read_policy
 from tangleway.node.cosigning import policy_settings
 from tangleway.node.operators import Invitation, with_login
@@ -50,7 +51,9 @@ class NewValidator(NamedTuple):
             pair = KeyPair.generate()
             return cls(validator_key(given, pair.public_key), pair)
         try:
-            text = text_of(Path(given).read_bytes())
+            text = text_of(read_file(Path(given), SETTINGS_BYTES_MAX))
+        except (FileTooLargeError, UnicodeError) as error:
+            raise SettingsError(f"{given}: {getattr(error, 'strerror', error)}") from error
         except (OSError, ValueError):
             text = given
         placed = re.fullmatch(r"(.+)@(.+):([0-9]{1,5})", text.strip())

@@ -30,6 +30,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from ledger_core import Currency, TanglewayError, currency_in_use, using_currency
+from tangleway.basics.user_files import SETTINGS_BYTES_MAX, read_file
 from tangleway.node import read_policy
 from tangleway.node.operators import INVITATION
 from tangleway.operations.folders.network_folder import (
@@ -328,7 +329,7 @@ class SiteLayout:
             named = map(key_path, re.findall(r"\w[\w.]*", message.removeprefix(key)))
             if isinstance(value, dict) and not lacks_key:
                 path = [*path, *next((each for each in named if each[0] in value), [])]
-        line = line_of(text_of(self.file.read_bytes()), path)
+        line = line_of(text_of(read_file(self.file, SETTINGS_BYTES_MAX)), path)
         error = SettingsError(f"{self.file}{f', line {line}' if line else ''}: {message}")
         error.detail = message
         return error

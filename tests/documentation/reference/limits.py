@@ -1,7 +1,7 @@
 """The page on the limits of each program."""
 
 from scenarios.schema.document import AGENTS_MAX
-from tangleway.basics import script_limits as scripts
+from tangleway.basics import script_limits as scripts, user_files as files
 from tangleway.basics.limits import LIMITS
 from tangleway.scripting.sweeps.grid import CASES_MAX
 from tests.documentation.reference.texts import page, table
@@ -26,13 +26,21 @@ HEADINGS = {
 OF_SCRIPTS = (
     (f"{scripts.TABLE_ROWS_MAX:,} rows", "a table for a replay; each takes about 1 kB"),
     (f"{scripts.ITERATOR_ROWS_MAX:,} rows", "an iterator in the place of a table"),
-    (f"{scripts.UNPACKED_BYTES_MAX >> 30} GB", "the content of a compressed table"),
     (f"{scripts.NESTING_MIN} levels, or what Python's recursion allows", "nested dicts and lists"),
     (f"{AGENTS_MAX:,} agents", "a scenario"),
     (f"{scripts.OUTLETS_MAX} outlets", "a charging site in a scenario"),
     (f"{ITINERARY_LENGTH_MAX:,} steps", "an itinerary's list"),
     (f"{scripts.PLANNED_YEARS_MAX} years", "a car's planned end, `vary.delay_s` included"),
     (f"{CASES_MAX:,} cases", "a sweep"),
+)
+
+OF_FILES = (
+    (files.SETTINGS_BYTES_MAX, "settings, a scenario, a policy or its change, `sun.csv`"),
+    (files.LIST_BYTES_MAX, "the members' file, a car's list of sellers"),
+    (files.DOCUMENT_BYTES_MAX, "a receipt, `backup.json`, the customers' file"),
+    (files.SERIES_BYTES_MAX, "a site's file of prices, a community's meter file or bill"),
+    (files.TABLE_BYTES_MAX, "a table for a replay"),
+    (files.UNPACKED_BYTES_MAX, "the content of a compressed table or a workbook"),
 )
 
 
@@ -53,4 +61,9 @@ def limits() -> str:
         "Larger input is refused at once, with an `InputError`.",
         table(("limit", "for"), OF_SCRIPTS),
     )
-    return page(INTRODUCTION, *sections, of_scripts)
+    of_files = page(
+        "## Limits of files",
+        "A larger file is refused, with its limit in the message.",
+        table(("limit", "for"), [(files.size_text(size), what) for size, what in OF_FILES]),
+    )
+    return page(INTRODUCTION, *sections, of_files, of_scripts)

@@ -55,7 +55,7 @@ SETTINGS = """# Settings
 All keys of the TOML files: [`site.toml`](#site), and the files of programs that run alone.
 `tangleway config show charger --config FILE --origin` prints the values that apply, and where each
 comes from. An environment variable overrides the file: `clock.speed` is `TANGLEWAY_CLOCK_SPEED`.
-A path is relative to the file that names it. Files are UTF-8 or UTF-16.
+A path is relative to the file that names it. Files are UTF-8, or UTF-16 with a byte-order mark.
 
 A value *by name* is a table whose keys you choose, such as `classes = { car = "2", truck = "5" }`.
 A table that several keys have is described once, under the first of them.

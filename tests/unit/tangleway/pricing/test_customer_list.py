@@ -18,12 +18,12 @@ def test_unreadable_customers_file_is_logged_once_and_read_again_at_the_next_loo
     club = PriceGroup(name="club", discount_percent=20)
     pricing = CustomerPricing(groups=(club,), customers_file=str(file))
 
-    def refuse(_):
+    def refuse(*_):
         raise PermissionError(13, "Permission denied")
 
     with capture_logs() as logged:
         with monkeypatch.context() as patch:
-            patch.setattr(Path, "read_bytes", refuse)
+            patch.setattr(Path, "open", refuse)
             customers = CustomerList(pricing, network="town", log=structlog.get_logger())
             before = set(customers.accounts("club"))
         assert len(customers.accounts("club") - before) == 1

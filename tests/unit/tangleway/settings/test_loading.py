@@ -6,8 +6,8 @@ from typing import Annotated, Literal
 import msgspec
 import pytest
 
+from tangleway.basics.user_files import SETTINGS_BYTES_MAX
 from tangleway.settings import FilePath, SettingsError, load
-from tangleway.settings.loading import FILE_SIZE_MAX
 
 
 class Clock(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -179,10 +179,8 @@ def test_too_deeply_nested_toml_is_refused_without_a_stack_overflow(tmp_path: Pa
 
 
 def test_file_over_the_size_limit_is_refused(tmp_path: Path) -> None:
-    reported = sentence(tmp_path, "#" * (FILE_SIZE_MAX + 1))
-    assert reported.startswith(
-        f"commute.toml: this has more than {FILE_SIZE_MAX} bytes, so it is not"
-    )
+    reported = sentence(tmp_path, "#" * (SETTINGS_BYTES_MAX + 1))
+    assert reported.startswith("commute.toml: cannot read it: it is larger than the limit of 1 MB")
 
 
 def test_missing_or_unreadable_file_raises_settings_error(tmp_path: Path) -> None:

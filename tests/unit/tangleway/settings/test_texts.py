@@ -1,11 +1,13 @@
 """Files are read as editors and shells of any system save them."""
 
+import random
 from pathlib import Path
 
 import msgspec
 import pytest
 
 from tangleway.settings import SettingsError, load, text_of
+from tangleway.settings.texts import WESTERN
 
 TEXT = 'title = "Müllers Säule"\nspeed = 2\n'
 
@@ -24,8 +26,6 @@ class Scenario(msgspec.Struct, frozen=True):
         TEXT.encode("utf-8-sig"),
         TEXT.encode("utf-16"),
         b"\xfe\xff" + TEXT.encode("utf-16-be"),
-        TEXT.encode("utf-16-le"),
-        TEXT.encode("utf-16-be"),
         TEXT.encode("utf-32"),
         TEXT.replace("\n", "\r\n").encode("utf-16"),
         TEXT.replace("\n", "\r").encode(),
@@ -49,6 +49,26 @@ def test_file_in_a_legacy_code_page_is_refused_with_its_line(
     path.write_bytes(b"speed = 2\n" + TEXT.partition("\n")[0].encode(code_page))
     with pytest.raises(SettingsError, match=r"line 2 is not UTF-8 text: save the file as UTF-8$"):
         load(path, Scenario, environment={})
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le"])
+def test_file_without_its_byte_order_mark_must_be_saved_again(
+    tmp_path: Path, encoding: str
+) -> None:
+    (path := tmp_path / "story.toml").write_bytes("speed = 2".encode(encoding))
+    with pytest.raises(SettingsError, match=r"line 1 is not UTF-8 text: save the file as UTF-8$"):
+        load(path, Scenario, environment={})
+
+
+def test_odd_text_is_read_as_it_was_written() -> None:
+    """Passwords and short lists of names look unnatural in any encoding."""
+    chance = random.Random(1)
+    for _ in range(200):
+        text = "".join(chance.choices("aZ9 #§€ÄÖÜäßéÅš\n\x1b", k=chance.randrange(30))) + "ä"
+        for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+            assert text_of(text.encode(encoding)) == text
+            assert text_of(text.encode(encoding), WESTERN) == text
+        assert text_of(text.encode("cp1252"), WESTERN) == text
 
 
 def test_markdown_code_fence_around_the_settings_is_ignored(tmp_path: Path) -> None:

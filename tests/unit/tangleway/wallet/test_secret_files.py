@@ -96,7 +96,7 @@ def test_file_is_read_up_to_the_size_limit_and_refused_above_it(path: Path) -> N
     write_secret(path, bytes(SECRET_FILE_SIZE_MAX))
     assert len(read_secret(path)) == SECRET_FILE_SIZE_MAX
     write_secret(path.with_name("large"), bytes(SECRET_FILE_SIZE_MAX + 1))
-    with pytest.raises(SecretFileError, match="larger than 4096 bytes"):
+    with pytest.raises(SecretFileError, match="larger than the limit of 4,096 bytes"):
         read_secret(path.with_name("large"))
 
 

@@ -16,6 +16,7 @@ from tangleway.cli.command import run_command
 from tangleway.cli.wallet import commands as wallet_verbs, secrets as wallet_secrets
 from tangleway.settings import read_key
 from tangleway.wallet import AccountGroup, Seed, create_keystore, encode_address, write_secret
+from tangleway.wallet.errors import PasswordError
 from tangleway.wallet.sealing import Cost
 from tests.support.wallet.published import WORDS
 
@@ -220,7 +221,6 @@ def key_with(passphrase: str) -> str:
         (b"\xef\xbb\xbfbeside\r\n", "\ufeffbeside"),
         (b"\nbeside\n", ""),
         (b" \r\nbeside", " "),
-        ("beside".encode("utf-16-le"), "b\0e\0s\0i\0d\0e\0"),
         ("beside\r\n".encode("utf-16"), None),
     ],
 )
@@ -242,10 +242,38 @@ def test_passphrase_file_that_is_empty_or_ends_with_a_space_gets_a_warning(
     assert (key, warning in warnings) == (key_with(text), True)
 
 
-def test_passphrase_file_in_latin_1_is_refused_in_a_sentence(home: Path, capsys: Output) -> None:
-    write_secret(home / "passphrase", b"geh\xe4im\n")
+def test_passphrase_without_a_byte_order_mark_still_opens_the_released_wallet(
+    home: Path, capsys: Output
+) -> None:
+    found = restored(home, capsys, "beside".encode("utf-16-le"), "--raw-passphrase")
+    assert found == (key_with("b\0e\0s\0i\0d\0e\0"), "")
+
+
+def test_password_file_without_a_byte_order_mark_must_be_saved_again(
+    wallet: Path, capsys: Output
+) -> None:
+    write_secret(file := wallet.with_name("unmarked"), PASSWORD.encode("utf-16-le"))
+    with pytest.raises(PasswordError, match=r"save it as UTF-8$"):
+        wallet_secrets.open_wallet(wallet, file)
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("passphrase", b"geh\xe4im\n"),
+        ("passphrase", "beside".encode("utf-16-le")),
+        ("passphrase", "\nbeside".encode("utf-16-be")),
+        ("password", PASSWORD.encode("utf-16-le")),
+        ("words", f"\u2022 {WORDS}".encode("cp1252")),
+    ],
+)
+def test_secret_in_another_encoding_is_refused_and_makes_no_wallet(
+    home: Path, capsys: Output, name: str, content: bytes
+) -> None:
+    write_secret(home / "passphrase", b"beside")
+    (home / name).write_bytes(content)
     files = [f"--{name}-file={home / name}" for name in ("words", "passphrase", "password")]
-    assert complaint(capsys, "restore", *files).endswith("save it as UTF-8")
+    assert complaint(capsys, "restore", *files).endswith(" as UTF-8")
     assert not (home / "tangleway" / "wallet.json").exists()
 
 
@@ -418,8 +446,8 @@ def test_invalid_node_key_is_refused_naming_the_option(wallet: Path, capsys: Out
     assert line.startswith("--node-key needs a public key of")
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
-def test_restore_accepts_a_numbered_mnemonic_list_in_any_encoding(
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_restore_accepts_a_numbered_mnemonic_list_in_utf_8_or_utf_16(
     home: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch, encoding: str
 ) -> None:
     monkeypatch.setenv(wallet_secrets.PASSWORD_VARIABLE, PASSWORD)
