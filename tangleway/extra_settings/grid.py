@@ -6,9 +6,9 @@ import msgspec
 
 from ledger_core import currency_in_use
 from tangleway.basics.add_ons import load_add_on
-from tangleway.capacity import QUARTERS_A_DAY, OperatorSettings, QuarterClock
+from tangleway.capacity import QUARTERS_A_DAY, OperatorSettings, PowerOptions, QuarterClock
 from tangleway.negotiation import Asked, HourPrice
-from tangleway.runtime import UTC, AgentSettings, PublicKey, check_zone
+from tangleway.runtime import UTC, AgentSettings, PublicKey, check_zone, clock_us
 
 Watts = Annotated[int, msgspec.Meta(ge=0, le=1_000_000_000, extra={"doubted_below": 1_000})]
 """The power of a feeder, a line that supplies a district. Less than a kilowatt is probably a
@@ -32,11 +32,12 @@ class CapacityPricing(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     this amount. [%]"""
     hours: tuple[HourPrice, ...] = ()
     """Hours with a different price. If several entries include an hour, the first one applies."""
-    time_zone: str = UTC
-    """Time zone for `hours`, such as `Europe/Berlin`."""
+    time_zone: str = ""
+    """Time zone for `hours` and `others_w`, such as `Europe/Berlin`. Without it, `hours` are in
+    UTC, and the highest value of `others_w` applies all day."""
 
     def __post_init__(self) -> None:
-        check_zone(self.time_zone)
+        check_zone(self.time_zone or UTC)
 
 
 class FeederSite(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -64,19 +65,26 @@ class FeederSettings(AgentSettings, frozen=True, kw_only=True, forbid_unknown_fi
         tuple[Annotated[int, msgspec.Meta(ge=0)], ...], msgspec.Meta(max_length=QUARTERS_A_DAY)
     ] = (0,)
     """Expected use by homes and firms over a day. Each value applies to an equal part of the day:
-    with 24 values, each applies to an hour. [W]"""
+    with 24 values, each applies to an hour. Several values need `pricing.time_zone`. [W]"""
     others_topic: str | None = None
-    """Topic on which a meter publishes the current use by homes and firms. [W]"""
+    """Topic on which a meter publishes the current use by homes and firms. While it is silent or
+    unreadable, sites get only their minimum. [W]"""
+    others_format: PowerOptions = PowerOptions()
+    """How to read `others_topic`, if a message is not just a number of watts."""
     operator: OperatorSettings | None = None
     """The connection to the grid operator through a driver, as at a charging site."""
     limit_topic: str | None = None
     """MQTT topic on which the grid operator publishes the feeder's limit. Leave out `operator` if
     you set this. [W]"""
+    limit_format: PowerOptions = PowerOptions()
+    """Likewise for `limit_topic`."""
     failsafe_w: Watts | None = None
-    """The limit after `silent_s` without a message from the operator; None leaves it unchanged.
-    [W]"""
+    """The highest limit while `limit_topic` is silent or unreadable. With None, sites then get only
+    their minimum. [W]"""
     load_topic: str | None = None
     """Topic on which a meter publishes the current total load, for display only. [W]"""
+    load_format: PowerOptions = PowerOptions()
+    """Likewise for `load_topic`."""
     spare_w: Annotated[int, msgspec.Meta(ge=0)] = 0
     """Power kept in reserve, in case homes and firms use more before the sites have reduced theirs.
     [W]"""
@@ -108,6 +116,17 @@ class FeederSettings(AgentSettings, frozen=True, kw_only=True, forbid_unknown_fi
         return sum([each.minimum_w for each in self.sites.values()])
 
     @property
+    def lacks_time_zone(self) -> bool:
+        """Whether `others_w` depends on a local time that is unknown. A scenario has its own."""
+        is_real = clock_us(self.clock, now_us=0) is not None
+        return is_real and len(set(self.others_w)) > 1 and not self.pricing.time_zone
+
+    def own_doubts(self) -> tuple[str, ...]:
+        """Return warnings about these settings; see `settings_warnings`."""
+        zone = "others_w: its highest value applies all day: set pricing.time_zone"
+        return (zone,) if self.lacks_time_zone else ()
+
+    @property
     def prices(self) -> dict[str, str]:
         """The normal price of capacity, as text; at certain hours, the price may be different."""
         if currency := currency_in_use():
@@ -120,11 +139,12 @@ class FeederSettings(AgentSettings, frozen=True, kw_only=True, forbid_unknown_fi
         Args:
             quarters: Gives the time of day.
         """
-        length = QUARTERS_A_DAY // len(self.others_w)
+        others_w = (max(self.others_w),) if self.lacks_time_zone else self.others_w
+        length = QUARTERS_A_DAY // len(others_w)
         return load_add_on("grid", "feeder").Feeder(
             self.limit_w,
             minimum_w=self.minimum_w,
-            others_w=lambda quarter: self.others_w[quarters.of_day(quarter) // length],
+            others_w=lambda quarter: others_w[quarters.of_day(quarter) // length],
             sites=tuple(self.sites),
             late_percent=self.late_percent,
         )

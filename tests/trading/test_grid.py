@@ -304,7 +304,7 @@ async def test_feeder_obeys_limits_from_the_same_grid_operator_drivers_as_sites(
 async def test_guaranteed_capacity_that_was_withheld_is_credited_on_the_bill() -> None:
     """It is not billed, and the same amount of later capacity is free too."""
     town = await Town.of("north", speed=SPEED)
-    settings = feeder(limit_topic="grid/limit")
+    settings = feeder(limit_topic="grid/limit", failsafe_w=100_000)  # It sends only changes.
 
     async with (
         town.playing(),

@@ -42,6 +42,32 @@ FEEDER_SILENT = AlertKind(
     meaning="The site cannot book power from its feeder, so it may charge more slowly.",
 )
 
+FEEDER_INPUT_SILENT = AlertKind(
+    code="feeder-input-missing",
+    severity=Severity.SOON,
+    sales=Sales.LIMITED,
+    cause="nothing arrives, so {instead}",
+    remedy="check the sender, the topic and silent_s",
+    meaning="A feeder gets no readable power from its meter or its grid operator, so it assumes the"
+    " worst. Sites keep their `minimum_w`.",
+    steps="Let the sender publish a number more often than every `silent_s`. For JSON or kW, set"
+    " `others_format`, `limit_format` or `load_format`, and restart the feeder.",
+)
+
+FEEDER_INPUT_UNREADABLE = FEEDER_INPUT_SILENT.worded(
+    "its message is not a power, so {instead}", "send a number, or set {name}_format"
+)
+
+FEEDER_ZONE_UNKNOWN = AlertKind(
+    code="feeder-zone-unknown",
+    severity=Severity.SOON,
+    sales=Sales.LIMITED,
+    cause="its time zone is unknown, so its highest value applies all day",
+    remedy="set pricing.time_zone, and restart the feeder",
+    meaning="A feeder has a daily profile in `others_w`, but does not know the local time. It sells"
+    " less capacity than it could.",
+)
+
 PHASES_UNKNOWN = AlertKind(
     code="phases-unknown",
     severity=Severity.WARNING,

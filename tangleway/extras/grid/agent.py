@@ -1,11 +1,13 @@
 """The agent of a feeder: it sells capacity, and obeys the grid operator's limits."""
 
-import math
-from collections.abc import Callable
+from collections.abc import Iterator, Sequence
 from contextlib import AsyncExitStack
+from functools import partial
 
+from tangleway.alerts.kinds.grid import FEEDER_ZONE_UNKNOWN
 from tangleway.capacity import CapacityInterval, CapacitySource, ConnectionSetup, OperatorLink
 from tangleway.extras.grid.capacity_seller import CapacitySeller
+from tangleway.extras.grid.power_topic import PowerTopic
 from tangleway.extras.grid.settings import FeederSettings
 from tangleway.negotiation import Service
 from tangleway.runtime import JournalNotes, Runtime, right_clock, run_until_first_done, sell
@@ -21,7 +23,7 @@ SAVE_INTERVAL_S = 60.0
 then loses less than one slice of a delivery. [simulated s]"""
 
 CHECK_INTERVAL_S = 5.0
-"""How often the agent checks whether the meter has stopped sending values. [simulated s]"""
+"""How often the agent checks whether a topic has become silent. [simulated s]"""
 
 
 class FeederAgent:
@@ -37,7 +39,7 @@ class FeederAgent:
             has_lived=runtime.boot > 1,
         )
         """Manages the bookings."""
-        self._received_at_s: dict[str, float] = {}
+        self._limit_w = settings.limit_w
         self._credits = JournalNotes(runtime.journal, CREDIT_NOTE, dict[str, float], is_binary=True)
 
     async def run(self) -> None:
@@ -48,19 +50,14 @@ class FeederAgent:
         if (saved := await self._credits.get()) is not None:
             self.trade.credits = saved
 
-        if settings.limit_topic is not None and settings.failsafe_w is not None:
-            self._set_limit(settings.failsafe_w)  # Until the operator is online.
-        setters = {
-            settings.limit_topic: self._set_limit,
-            settings.others_topic: self._set_others_load,
-            settings.load_topic: self._set_load,
-        }
+        if settings.lacks_time_zone:
+            runtime.faults.add("others_w", FEEDER_ZONE_UNKNOWN())
+        topics = list(self._topics())
         async with AsyncExitStack() as stack:
-            if any(setters):
+            if topics:
                 link = await stack.enter_async_context(runtime.further_link())
-                for topic, set_power in setters.items():
-                    if topic is not None:
-                        link.listen(topic, self._power_handler(set_power))
+                for name, topic in topics:
+                    link.listen(name, topic.receive)
 
             selling = sell(
                 runtime,
@@ -69,7 +66,7 @@ class FeederAgent:
                 position_m=settings.position_m,
                 details={"limit_w": settings.limit_w},
             )
-            jobs = [selling, self._watch_meter_and_save_credits()]
+            jobs = [selling, self._watch_topics_and_save_credits([each for _, each in topics])]
             if (operator := settings.operator) is not None:
                 setup = ConnectionSetup(
                     options=operator.options,
@@ -80,48 +77,53 @@ class FeederAgent:
                 jobs.append(OperatorLink(operator, self.trade.capacity, setup=setup).run())
             await run_until_first_done(*jobs)
 
-    def _power_handler(self, set_power: Callable[[int], None]) -> Callable[[str, bytes], None]:
-        """Return a function that reads the power in a message, and logs invalid messages."""
+    def _topics(self) -> Iterator[tuple[str, PowerTopic]]:
+        """Yield each topic that the settings name, with its reader."""
+        settings = self._settings
+        reader = partial(PowerTopic, runtime=self._runtime, silent_s=settings.silent_s)
+        least = "sites get only their minimum"
+        if topic := settings.limit_topic:
+            instead = least if settings.failsafe_w is None else "failsafe_w applies"
+            options = settings.limit_format
+            yield topic, reader("limit", options=options, apply=self._set_limit, instead=instead)
+        if topic := settings.others_topic:
+            options = settings.others_format
+            yield topic, reader("others", options=options, apply=self._set_others, instead=least)
+        if topic := settings.load_topic:
+            options = settings.load_format
+            instead = "no load is shown"
+            yield topic, reader("load", options=options, apply=self._set_load, instead=instead)
 
-        def handle_message(topic: str, payload: bytes) -> None:
-            try:
-                power_w = int(payload)
-            except ValueError:
-                power_w = -1
-            if power_w < 0:
-                self._runtime.log.warning(
-                    "ignoring a message that is not a power in watts", topic=topic
-                )
-                return
-            self._received_at_s[topic] = self._runtime.clock.story_s()
-            set_power(power_w)
-
-        return handle_message
-
-    def _set_limit(self, power_w: int) -> None:
-        """Apply the operator's limit. If no other message follows in time, apply the safe limit."""
-        until_s = math.inf
-        silent_w = power_w
-        if self._settings.failsafe_w is not None:
-            until_s = self._runtime.clock.story_s() + self._settings.silent_s
-            silent_w = min(power_w, self._settings.failsafe_w)
+    def _set_limit(self, power_w: int | None) -> None:
+        """Apply the operator's limit until it is outdated, and otherwise the safe one."""
+        if power_w is not None:
+            self._limit_w = power_w
+        failsafe_w = self._settings.failsafe_w
+        self._mark_input("limit", is_unknown=power_w is None and failsafe_w is None)
+        safe_w = self._limit_w if failsafe_w is None else min(self._limit_w, failsafe_w)
+        until_s = self._runtime.clock.story_s() + self._settings.silent_s
         self.trade.capacity.schedule(
             CapacitySource.OPERATOR,
             (
-                CapacityInterval(power_w=power_w, until_s=until_s),
-                CapacityInterval(power_w=silent_w, from_s=until_s),
+                CapacityInterval(power_w=safe_w if power_w is None else power_w, until_s=until_s),
+                CapacityInterval(power_w=safe_w, from_s=until_s),
             ),
         )
 
-    def _set_others_load(self, power_w: int) -> None:
-        self.trade.others_w = power_w
+    def _set_others(self, power_w: int | None) -> None:
+        self._mark_input("others", is_unknown=power_w is None)
+        # Power that homes feed in may end at any time.
+        self.trade.others_w = None if power_w is None else max(0, power_w)
 
-    def _set_load(self, power_w: int) -> None:
+    def _mark_input(self, name: str, *, is_unknown: bool) -> None:
+        self.trade.unknown_inputs.discard(name)
+        if is_unknown:
+            self.trade.unknown_inputs.add(name)
+
+    def _set_load(self, power_w: int | None) -> None:
         self.trade.load_w = power_w
 
-    async def _watch_meter_and_save_credits(self) -> None:
-        """Use the expected load while the meter is silent, and save the credits of sites."""
-        settings = self._settings
+    async def _watch_topics_and_save_credits(self, topics: Sequence[PowerTopic]) -> None:
         clock = self._runtime.clock
         saved = dict(self.trade.credits)
         saved_at_s = clock.story_s()
@@ -131,7 +133,6 @@ class FeederAgent:
                 saved_at_s = clock.story_s()
                 await self._credits.set("", saved)
 
-            received_s = self._received_at_s.get(settings.others_topic or "", -math.inf)
-            if clock.story_s() - received_s > settings.silent_s:
-                self.trade.others_w = None
+            for topic in topics:
+                topic.check_silence()
             await clock.sleep_story(CHECK_INTERVAL_S)

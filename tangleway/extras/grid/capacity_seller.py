@@ -43,7 +43,7 @@ from tangleway.negotiation import (
     Usage,
     amount_to_hold,
 )
-from tangleway.runtime import BaseSeller, Clock, DeliveryOverError, PlaceOffers
+from tangleway.runtime import UTC, BaseSeller, Clock, DeliveryOverError, PlaceOffers
 
 KEPT_S = 60.0
 """How long agreed capacity is kept for a buyer before the buyer must have reserved the money for
@@ -119,7 +119,7 @@ class CapacitySeller(BaseSeller):
     ) -> None:
         self._settings = settings
         self._clock = clock
-        self.quarters = QuarterClock(clock, settings.clock, zone=settings.pricing.time_zone)
+        self.quarters = QuarterClock(clock, settings.clock, zone=settings.pricing.time_zone or UTC)
         """Counts quarter hours."""
         self.feeder: Feeder = settings.new_feeder(self.quarters)
         """The feeder and its bookings."""
@@ -128,6 +128,8 @@ class CapacitySeller(BaseSeller):
 
         self.others_w: int | None = None
         """Measured power of homes and firms, if known. [W]"""
+        self.unknown_inputs: set[str] = set()
+        """The values that decide what is free, but are missing. Nothing is leased meanwhile."""
         self.load_w: int | None = None
         """Measured total load, if known. [W]"""
 
@@ -428,6 +430,8 @@ class CapacitySeller(BaseSeller):
 
     def _used_and_spare_w(self, quarter: int) -> int:
         """Return the current use by homes and firms, measured or expected, plus the reserve. [W]"""
+        if self.unknown_inputs:
+            return self.feeder.limit_w
         used_w = self.feeder.others_w(quarter) if self.others_w is None else self.others_w
         return used_w + self._settings.spare_w
 

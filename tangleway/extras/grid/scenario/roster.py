@@ -2,6 +2,7 @@
 
 import msgspec
 
+from scenarios.schema.actor_settings import LimitOrder
 from scenarios.schema.demo_keys import demo_key
 from scenarios.schema.document import Scenario
 from scenarios.schema.member_tables import (
@@ -49,4 +50,11 @@ def control_room_agent(scenario: Scenario, table: ControlRoomTable) -> Agent:
     """Return the control room that sets the feeders' limits, each at a time of day."""
     begins_s = scenario.begins_s
     later = (msgspec.structs.replace(order, at_s=order.at_s + begins_s) for order in table.orders)
-    return new_agent(scenario, CONTROL_ROOM, table, orders=tuple(later))
+    orders = tuple(later)
+    if orders[0].at_s > begins_s:  # Feeders take a control room that sends nothing for failed.
+        feeders = map(msgspec.structs.asdict, scenario.feeder)
+        limits_w = (
+            it["limit_w"] if it["failsafe_w"] is None else it["failsafe_w"] for it in feeders
+        )
+        orders = (LimitOrder(at_s=0, limit_w=max(limits_w, default=0)), *orders)
+    return new_agent(scenario, CONTROL_ROOM, table, orders=orders)
