@@ -41,6 +41,7 @@ from tangleway.kiosk.bank.staff_refunds import StaffRefunds
 from tangleway.kiosk.cards.book import number_of
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.local_dates import local_date
 from tangleway.kiosk.members.member_file import MemberFile, member_problems
 from tangleway.kiosk.members.on_account import FREE_PAYER, OnAccountPayments
 from tangleway.kiosk.members.own_outlets import OwnOutlets
@@ -51,6 +52,7 @@ from tangleway.kiosk.settings import KioskSettings
 from tangleway.negotiation import Service
 from tangleway.records import RecordSettings
 from tangleway.runtime import Runtime, SystemClock
+from tangleway.runtime.accounts import zone_named
 from tangleway.settings import load
 
 SALES_SEARCHED_MAX = 1_000
@@ -99,8 +101,13 @@ async def payments_on_account(
     settings: KioskSettings, runtime: Runtime, others: BankPayments | PrepaidCards
 ) -> AsyncIterator[OnAccountPayments]:
     """Yield a kiosk's payment service, with its members' file and the zone of its receipts."""
-    members = MemberFile(Path(settings.members), currency=runtime.currency, log=runtime.log)
     zone = load(settings.records, RecordSettings).time_zone if settings.records else ""
+    members = MemberFile(
+        Path(settings.members),
+        currency=runtime.currency,
+        log=runtime.log,
+        today=lambda: local_date(runtime.clock.now_us(), zone_named(zone)),
+    )
     members.content()  # Bad rows are logged at the start.
     yield OnAccountPayments(others, runtime, members=members, time_zone=zone)
 

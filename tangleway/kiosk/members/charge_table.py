@@ -6,6 +6,7 @@ from sqlalchemy import ColumnElement, Connection, Executable, func, inspect, sel
 from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel
 
+from tangleway.kiosk.members.member_file import name_key
 from tangleway.runtime import Journal, JournalReader, SqlJournal
 
 
@@ -51,9 +52,15 @@ class MemberCharges:
         return None if row is None else MemberCharge(**row._asdict())
 
     async def billed(self, member: str, month: str) -> int:
-        """Return the cost of a member's ended charges of a month, less refunds. [base units]"""
+        """Return the cost of a member's ended charges of a month, less refunds. [base units]
+
+        The file may have had another spelling of the name when they began.
+        """
         row = CHARGES.c
-        return await self._sum(row.cost - row.refunded, row.member == member, row.month == month)
+        sums = select(row.member, func.sum(row.cost - row.refunded)).where(row.month == month)
+        chosen = sums.group_by(row.member)
+        found = await (await self._file()).transact(lambda file: file.execute(chosen).all())
+        return sum(cost or 0 for name, cost in found if name_key(name) == name_key(member))
 
     async def running(self, member: str) -> dict[str, int]:
         """Return the most that each running charge of a member can cost, by sale. [base units]"""

@@ -1,6 +1,5 @@
 """Replaces a former member's name in the journal of a stopped kiosk."""
 
-import csv
 from pathlib import Path
 
 import msgspec
@@ -8,7 +7,7 @@ from sqlalchemy import Connection, inspect, select
 
 from ledger_core import InputError, RefusedError
 from tangleway.kiosk.members.charge_table import CHARGES
-from tangleway.kiosk.members.member_file import names_and_badges
+from tangleway.kiosk.members.member_file import name_key, names_and_badges
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SALE_NOTE
 from tangleway.runtime import SqlJournal
 
@@ -17,9 +16,9 @@ def refuse_if_listed(name: str, members: Path) -> None:
     """Refuse a member whom the members' file still lists."""
     try:
         names = names_and_badges(members)[0] if members.is_file() else set()
-    except (OSError, csv.Error) as error:
+    except OSError as error:
         raise InputError(f"cannot read {members} ({error}): correct that file") from error
-    if name in names:
+    if name_key(name) in map(name_key, names):
         raise RefusedError(f"{name} is still in {members}: delete those rows first")
 
 

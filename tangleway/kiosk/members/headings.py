@@ -39,10 +39,16 @@ WORDS = {
 }
 """The order matters: "Group name" and "Member card" are no names."""
 
-OTHER_LIMIT = re.compile(r"kwh|da(y|ily)|week|year|annual|tages|woche|jahr")
+OTHER_LIMIT = re.compile(
+    r"k?wh\b|\bkw\b|%|da(y|ily)|week|year|annual|quarter|tages|täglich|woche|jahr|jähr|quartal"
+    r"|\b(h|hours?|min|minutes?|std|stunden|sessions?|charges?|tag|jour|an|dag|jaar)\b"
+)
 """Matches the heading of a limit that is not money for a month."""
 
-BADGE_LIKE = re.compile(r"(VID:)?([0-9A-F][: ]?){7,}", re.IGNORECASE)
+BADGE_LIKE = re.compile(r"(VID:|0x)?([0-9A-F][: ]?){7,}", re.IGNORECASE)
+
+VALIDITY = re.compile(r"stat(us|e\b)|a[ck]tive?\b|block|sperr|expir|valid|gültig|until|\bbis\b")
+"""Matches the usual headings of states and end dates, which hold no other field."""
 
 NUMBER = re.compile(r"number|nummer|\b(no|id)\b|nr\b|#|since|seit")
 """Matches headings such as "Member no.", which are the last choice for a name."""
@@ -57,6 +63,8 @@ UNRELATED = re.compile(
 def is_heading(row: Sequence[str]) -> bool:
     """Return whether a first row is a heading in any language: it has no cell like a badge."""
     words = re.compile(r"[g-z].*\s|\s.*[g-z]")  # A number among words, as in "Fee 2027".
+    if len(row) == 1 and any(map(BADGE_LIKE.fullmatch, row[0].split())):
+        return False  # A row without its separator.
     others = (each for each in map(str.lower, row) if not words.search(each))
     return not any(re.search(r"^[0-9a-f]{8,}$|[0-9].*[0-9]", each) for each in others)
 
@@ -88,11 +96,18 @@ def column_places(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> dict
     used = {place for each in places.values() for place in each}
     used |= {at for at, title in enumerate(titles) if at not in with_ids and NUMBER.search(title)}
     used |= {at for at, title in enumerate(titles) if "kwh" in title}
+    used |= {at for at, title in enumerate(titles) if _is_about_validity(title, at in with_ids)}
+    used |= {at for at, title in enumerate(titles) if re.search(WORDS["limit"], title)}
     free = [each for each in range(len(USUAL_ORDER) + len(used)) if each not in used]
     ids = [at for at, title in enumerate(titles) if at in with_ids and not UNRELATED.search(title)]
     if names and ids and ids[0] != free[0]:  # The columns are not in the usual order.
         return places | {"badge": ids[:1]}
     return places | {field: places.get(field) or [free.pop(0)] for field in USUAL_ORDER}
+
+
+def _is_about_validity(title: str, has_ids: bool) -> bool:
+    """Return whether a title such as `Card status` or `Member until` only mentions a field."""
+    return not has_ids and bool(VALIDITY.search(title))
 
 
 def _named_places(titles: Sequence[str], with_ids: set[int]) -> dict[str, int]:
@@ -111,6 +126,9 @@ def _named_places(titles: Sequence[str], with_ids: set[int]) -> dict[str, int]:
             if place not in places.values()
             and re.search(words, title)
             and not (field == "limit" and OTHER_LIMIT.search(title))
+            and not (
+                field in {"name", "badge", "group"} and _is_about_validity(title, place in with_ids)
+            )
         }
         if ranks:
             places[field] = max(ranks, key=ranks.__getitem__)

@@ -5,14 +5,16 @@ with the same name are one member with several badges. The file is read as sprea
 with any usual separator and encoding, and with its columns in any order if it has a heading.
 
 With a heading, a row may also have a charge request and an own outlet. If one of these cannot be
-used, the member still charges: at once, or with a tap.
+used, the member still charges: at once, or with a tap. A row that is blocked or has expired counts
+like a deleted one, but the member's other rows keep its group and limit.
 """
 
-import csv
-import io
+import datetime as dt
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import unicodedata
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -20,21 +22,22 @@ from structlog.typing import FilteringBoundLogger
 
 from ledger_core import Currency, InputError
 from tangleway.basics.user_files import LIST_BYTES_MAX, read_file
-from tangleway.kiosk.members.badges import other_notations, plain_badge
+from tangleway.kiosk.members.badges import badges_in, listed_badge, other_notations, plain_badge
 from tangleway.kiosk.members.charge_requests import read_charge_request
 from tangleway.kiosk.members.headings import (
     ENERGY_WORDS,
     REQUEST_FIELDS,
     UNRELATED,
     USUAL_ORDER,
+    WORDS,
     column_places,
-    is_heading,
 )
+from tangleway.kiosk.members.member_rows import MemberRows, member_rows
+from tangleway.kiosk.members.validity import validity_columns
 from tangleway.kiosk.payments import ChargeRequest
-from tangleway.table_readers import table_text
-
-SEPARATORS = ";\t,"
-"""The comma is last, because it may be the decimal mark."""
+from tangleway.settings.prices_in_cents import CENTS_PER_UNIT
+from tangleway.table_readers import table_text, words_of
+from tangleway.table_readers.units import is_same_currency, money_unit
 
 NAME_LENGTH_MAX = 100
 """[characters]"""
@@ -58,8 +61,8 @@ ADVICE = {
 }
 """What to do about an unknown column, by the missing field that it resembles."""
 
-ROUNDED_NUMBER = re.compile(r"\d([.,]\d+)?E\+\d+", re.IGNORECASE)
-"""Matches what a spreadsheet makes of a long id without letters."""
+USUAL_UNIT = re.compile(r"mon|mois|mes|maand|m[åa]n|mies|optional|brutto|netto|gross|net|vat|\d{4}")
+"""Matches what may stand in brackets after `limit`, apart from money."""
 
 THOUSANDS = re.compile(r"(?<=[0-9])(?<!\b0)[.,'\u2019\s](?=[0-9]{3}(?![0-9]))")
 """Matches a separator of thousands."""
@@ -99,13 +102,25 @@ class MemberList(NamedTuple):
 
 
 class MemberFile:
-    """A members' file, which need not exist."""
+    """A members' file, which need not exist.
 
-    def __init__(self, path: Path, *, currency: Currency, log: FilteringBoundLogger) -> None:
+    Args:
+        today: Returns the date at the site, for the file's end dates.
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        *,
+        currency: Currency,
+        log: FilteringBoundLogger,
+        today: Callable[[], dt.date] = dt.date.today,
+    ) -> None:
+        self._today = today
         self.path = path
         self._currency = currency
         self._log = log
-        self._version: tuple[int, int, int] | None = None
+        self._version: tuple[int, int, int, dt.date] | None = None
         self._content = MemberList({}, {})
 
     def content(self) -> MemberList:
@@ -113,21 +128,23 @@ class MemberFile:
         before = self._content
         try:
             status = self.path.stat()
-            if (version := (status.st_ino, status.st_mtime_ns, status.st_size)) != self._version:
+            today = self._today()
+            version = (status.st_ino, status.st_mtime_ns, status.st_size, today)
+            if version != self._version:
                 text = table_text(read_file(self.path, LIST_BYTES_MAX), name=self.path.name)
-                self._content = read_members(text, self._currency)
+                self._content = read_members(text, self._currency, today)
                 self._version = version
         except FileNotFoundError:
             self._content = MemberList({}, {})
             self._version = None
-        except (OSError, InputError, csv.Error) as error:
+        except (OSError, InputError) as error:
             why = error.strerror if isinstance(error, OSError) else error
             problems = (f"the file cannot be read, so the earlier members stay: {why}",)
             if before.problems != problems:
                 self._content = before._replace(problems=problems)
                 self._version = None
 
-        if self._content is not before:
+        if self._content.problems != before.problems:
             for problem in self._content.problems:
                 self._log.warning("a member cannot charge", file=str(self.path), reason=problem)
         return self._content
@@ -170,39 +187,120 @@ def outlets_named(name: str, outlets_by_site: Mapping[str, Sequence[str]]) -> li
     ]
 
 
-def read_members(text: str, currency: Currency) -> MemberList:
-    """Return the members in a table.
+@lru_cache(maxsize=1 << 16)
+def name_key(name: str) -> str:
+    """Return a name without what differs between its spellings: letter case and spaces."""
+    return "".join(unicodedata.normalize("NFKC", name).replace("\u200b", "").casefold().split())
 
-    Raises:
-        csv.Error: The text is not a table.
-    """
-    heading, table = _heading_and_rows(text)
-    places = column_places(heading, list(table.values()))
-    problems = list(_unread_columns(heading, list(table.values()), currency))
 
-    by_badge = dict[str, ListedMember]()
-    rows = dict[ListedMember, int]()
-    by_name: dict[str, ListedMember] = {}
-    usable: dict[str, dict[str, str]] = {}
-    for number, cells in _entries(table, places):
-        try:
-            member = _member(cells, currency)
-            badge = _badge(cells["badge"])
-            if (first := by_name.get(member.name)) is not None:
-                member = _same_member(first, member, row=rows[first])
-            if (other := by_badge.get(badge, member)) != member:
-                raise InputError(f"{other.name} has the same badge: give each their own")  # noqa: TRY301
-        except InputError as error:
+def read_members(text: str, currency: Currency, today: dt.date | None = None) -> MemberList:
+    """Return the members in a table who may charge on a day, by default the machine's."""
+    reader = _MemberReader(member_rows(text), currency, today or dt.date.today())  # noqa: DTZ011
+    return reader.read()
+
+
+class _MemberReader:
+    """Collects the members of a table, and a sentence for everything that it cannot use."""
+
+    def __init__(self, table: MemberRows, currency: Currency, today: dt.date) -> None:
+        self._table = table
+        self._currency = currency
+        self._today = today
+        rows = list(table.rows.values())
+        self._places = column_places(table.heading, rows)
+        used = {place for each in self._places.values() for place in each}
+        self._validity = dict(validity_columns(table.heading, rows, used=used))
+        used |= self._validity.keys()
+        self._problems = list(_unread_columns(table, self._places, used=used, currency=currency))
+        limit_title = _joined(table.heading, self._places.get("limit", []))
+        self._has_cents = money_unit(words_of(f"{limit_title} /kWh")).factor < 1
+        self._usual_width = min(map(len, rows), default=0)
+        self._by_badge = dict[str, ListedMember]()
+        self._blocked = set[tuple[str, ListedMember]]()
+        self._first_rows = dict[str, tuple[int, ListedMember | None]]()
+        """By `name_key`. None stands for a member whose limit cannot be read."""
+
+    def read(self) -> MemberList:
+        usable: dict[str, dict[str, str]] = {}
+        for number, cells in _entries(self._table.rows, self._places):
+            doubts = list[str]()
+            try:
+                member = self._member(number, cells)
+                usable[f"row {number} ({member.name})"] = cells | {"name": member.name}
+                self._add_badge(number, member, cells["badge"], doubts=doubts)
+            except InputError as error:
+                doubts = [str(error)]
             name = f" ({cells['name'][:NAME_LENGTH_MAX]})" if cells["name"] else ""
-            problems.append(f"row {number}{name}: {error}")
-            continue
-        by_name[member.name] = member
-        rows.setdefault(member, number)
-        by_badge[badge] = member
-        usable[f"row {number} ({member.name})"] = cells
-    charge_requests = _charge_requests(usable, problems)
-    own_outlets = _own_outlets(usable, problems)
-    return MemberList(by_badge, rows, tuple(problems), charge_requests, own_outlets)
+            self._problems += (f"row {number}{name}: {each}" for each in doubts)
+        self._problems += (
+            f"row {number} ({row[0][:NAME_LENGTH_MAX]}): it looks like a comment, so its badge"
+            " does not work: remove the first sign, or delete the row"
+            for number, row in self._table.comments.items()
+        )
+
+        by_badge = dict(each for each in self._by_badge.items() if each not in self._blocked)
+        rows = {each: self._first_rows[name_key(each.name)][0] for each in by_badge.values()}
+        names = {each.name for each in rows}
+        usable = {row: cells for row, cells in usable.items() if cells["name"] in names}
+        charge_requests = _charge_requests(usable, self._problems)
+        own_outlets = _own_outlets(usable, self._problems)
+        problems = tuple(dict.fromkeys(self._problems))
+        return MemberList(by_badge, rows, problems, charge_requests, own_outlets)
+
+    def _member(self, number: int, cells: Mapping[str, str]) -> ListedMember:
+        """Return a row's member. A later row with the same name may omit cells."""
+        name = cells["name"]
+        limit = cells["limit"]
+        if not 0 < len(name) <= NAME_LENGTH_MAX:
+            raise InputError(f"write a name of at most {NAME_LENGTH_MAX} characters")
+        first_row, first = self._first_rows.setdefault(name_key(name), (number, None))
+        try:
+            amount = _limit(limit, self._currency)
+        except InputError as error:
+            raise InputError(
+                f"the monthly limit {limit!r} is no amount: write it like 50"
+            ) from error
+        if amount and self._has_cents and not money_unit(words_of(limit)).currency:
+            amount //= CENTS_PER_UNIT
+
+        member = ListedMember(name, cells["group"], amount)
+        if first is not None:
+            return _same_member(first, member, row=first_row)
+        if first_row != number and amount is None:
+            raise InputError(f"this member's limit in row {first_row} is no amount: correct it")
+        self._first_rows[name_key(name)] = (number, member)
+        return member
+
+    def _add_badge(
+        self, number: int, member: ListedMember, cell: str, *, doubts: list[str]
+    ) -> None:
+        row = self._table.rows[number]
+        if not self._applies(row, doubts):
+            self._blocked.add((plain_badge(cell), member))
+            return
+        badge = listed_badge(cell, doubts)
+        if (other := self._by_badge.setdefault(badge, member)) != member:
+            raise InputError(f"{other.name} has the same badge: give each their own")
+
+        if self._table.heading and any(row[max(len(self._table.heading), self._usual_width) :]):
+            doubts.append("it has more cells than the heading: put quotes around those with commas")
+        first_row, _ = self._first_rows[name_key(member.name)]
+        is_unstated = not _joined(row, list(self._validity))
+        if is_unstated and first_row != number and self._has_ended(first_row):
+            doubts.append(
+                f"this badge works, although row {first_row} is blocked or has ended: fill in its"
+                " own state or date"
+            )
+
+    def _applies(self, row: Sequence[str], doubts: list[str]) -> bool:
+        columns = self._validity.items()
+        return all(each.applies(_joined(row, [at]), self._today, doubts) for at, each in columns)
+
+    def _has_ended(self, number: int) -> bool:
+        """Return whether a row's state or date may be meant for the member, not for one badge."""
+        with suppress(InputError):
+            return not self._applies(self._table.rows[number], [])
+        return True
 
 
 def names_and_badges(file: Path) -> tuple[set[str], set[str]]:
@@ -210,11 +308,11 @@ def names_and_badges(file: Path) -> tuple[set[str], set[str]]:
 
     Raises:
         OSError: The file cannot be read.
-        csv.Error: It is not a table.
+        InputError: It is not a table.
     """
-    text = table_text(read_file(file, LIST_BYTES_MAX), name=file.name)
-    heading, table = _heading_and_rows(text)
-    rows = [cells for _, cells in _entries(table, column_places(heading, list(table.values())))]
+    table = member_rows(table_text(read_file(file, LIST_BYTES_MAX), name=file.name))
+    places = column_places(table.heading, list(table.rows.values()))
+    rows = [cells for _, cells in _entries(table.rows | table.comments, places)]
     return {each["name"] for each in rows}, {each["badge"] for each in rows}
 
 
@@ -254,27 +352,6 @@ def _own_outlets(rows: Mapping[str, Mapping[str, str]], problems: list[str]) -> 
     return {outlet: name for outlet, name in owners.items() if outlet not in shared}
 
 
-def _heading_and_rows(text: str) -> tuple[list[str], dict[int, list[str]]]:
-    """Return the heading, if there is one, and the other rows that are not empty, by number."""
-    text = re.sub(r"\A\"?sep=.\"?\n", "", text)
-    tables = [
-        list(csv.reader(io.StringIO(text), delimiter=each, skipinitialspace=True))
-        for each in SEPARATORS
-    ]
-    table = max(tables, key=lambda rows: sum(len(row) > 1 for row in rows))
-    filled = [
-        (number, [" ".join(cell.split()) for cell in row])
-        for number, row in enumerate(table, 1)
-        if "".join(row).strip() and not row[0].startswith("#")
-    ]
-
-    # A title above the heading has only one cell.
-    top = next((at for at, (_, row) in enumerate(filled) if sum(map(bool, row)) > 1), 0)
-    if filled and is_heading(heading := filled[top][1]):
-        return heading, dict(filled[top + 1 :])
-    return [], dict(filled)
-
-
 def _entries(
     table: dict[int, list[str]], places: dict[str, list[int]]
 ) -> Iterator[tuple[int, dict[str, str]]]:
@@ -283,7 +360,8 @@ def _entries(
         cells = {
             field: _joined(row, places.get(field, [])) for field in USUAL_ORDER + REQUEST_FIELDS
         }
-        badges = [badge for each in places["badge"] if (badge := _joined(row, [each]))]
+        filled = filter(None, (_joined(row, [each]) for each in places["badge"]))
+        badges = [badge for cell in filled for badge in badges_in(cell)]
         for badge in badges or [""]:
             yield number, cells | {"badge": badge}
 
@@ -293,19 +371,20 @@ def _joined(row: Sequence[str], places: Sequence[int]) -> str:
 
 
 def _unread_columns(
-    heading: Sequence[str], rows: Sequence[Sequence[str]], currency: Currency
+    table: MemberRows, places: Mapping[str, list[int]], *, used: set[int], currency: Currency
 ) -> Iterator[str]:
     """Yield a sentence for each ambiguous column, and each that could hold a missing field."""
-    places = column_places(heading, rows)
-    used = {place for each in places.values() for place in each}
+    rows = table.rows.values()
     for place in range(max(map(len, rows), default=0)):
-        title = _joined(heading, [place])[:NAME_LENGTH_MAX]
-        if place in places.get("limit", ()) and ENERGY_LIMIT.search(title):
+        title = _joined(table.heading, [place])[:NAME_LENGTH_MAX]
+        if place in places.get("limit", ()) and _has_other_unit(title, currency):
             yield (
-                f"column {title!r} is read as money for a month, not as energy: add its unit to the"
-                " heading"
+                f"column {title!r} is read as {currency.code or 'tokens'} for a month, although its"
+                " heading suggests another unit: write that unit into the heading, and check its"
+                " amounts"
             )
-        if place in used or UNRELATED.search(title.lower()):
+        is_limit = re.search(WORDS["limit"], title.lower())
+        if place in used or (UNRELATED.search(title.lower()) and not is_limit):
             continue
         fields = {_field_like(cell, currency) for cell in {_joined(row, [place]) for row in rows}}
         lacks_energy = "ready by" in places and "kwh" not in places
@@ -313,6 +392,25 @@ def _unread_columns(
             fields = {"kwh"}
         if field := max(fields - places.keys(), default=""):
             yield f"column {title or place + 1!r} is not understood, so {ADVICE[field]}"
+        elif is_limit and any(_joined(row, [place]) for row in rows):
+            yield (
+                f"column {title!r} has no effect, because a member has one limit, in money for a"
+                " month: delete the column, or rename it"
+            )
+
+
+def _has_other_unit(title: str, currency: Currency) -> bool:
+    """Return whether the heading of limits names energy, another currency or an unknown unit."""
+    money = money_unit(words_of(f"{title} /kWh"))
+    if not money.currency:
+        unit = re.search(r"[(\[](.+)[)\]]|\bin (.+)", title.lower())
+        is_unknown = unit and not USUAL_UNIT.search(unit[0]) and "token" not in unit[0]
+        return bool(ENERGY_LIMIT.search(title) or is_unknown)
+    # Many currencies have cents or dollars.
+    is_vague = (money.factor < 1 and money.currency == "EUR") or "$" in title
+    is_own = is_same_currency(money.currency, currency.code or money.currency)
+    is_own |= is_vague and not ("$" in title and currency.code == "EUR")
+    return not is_own or bool(re.search(r"\b(k€|keur|teur|1[ .,]?000)", title.lower()))
 
 
 def _field_like(cell: str, currency: Currency) -> str:
@@ -330,18 +428,6 @@ def _limit(cell: str, currency: Currency) -> int | None:
     return currency.parse(THOUSANDS.sub("", cell) if currency else cell) if cell else None
 
 
-def _member(cells: dict[str, str], currency: Currency) -> ListedMember:
-    name = cells["name"]
-    limit = cells["limit"]
-    if not 0 < len(name) <= NAME_LENGTH_MAX:
-        raise InputError(f"write a name of at most {NAME_LENGTH_MAX} characters")
-    try:
-        amount = _limit(limit, currency)
-    except InputError as error:
-        raise InputError(f"the monthly limit {limit!r} is no amount: write it like 50") from error
-    return ListedMember(name, cells["group"], amount)
-
-
 def _same_member(first: ListedMember, later: ListedMember, *, row: int) -> ListedMember:
     """Return the member of an earlier row with the same name; a later row may omit cells."""
     is_same_group = later.group.casefold() in {"", first.group.casefold()}
@@ -351,14 +437,3 @@ def _same_member(first: ListedMember, later: ListedMember, *, row: int) -> Liste
             " names apart"
         )
     return first
-
-
-def _badge(cell: str) -> str:
-    if ROUNDED_NUMBER.fullmatch(cell):
-        raise InputError(
-            "the spreadsheet has turned the badge into a number: format the column as text, and"
-            " enter the badge again"
-        )
-    if not (badge := plain_badge(cell)):
-        raise InputError("the badge is missing: copy it from tangleway site show")
-    return badge

@@ -7,17 +7,16 @@ stop when they have used it up together. What flows until then beyond the limit 
 """
 
 import asyncio
-import datetime as dt
 
 from ledger_core import SUPPLY_MAX
-from ledger_core.units import US_PER_S
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.staff_link import FREE_GROUP
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import NoBalanceError, ReservationDeclinedError
+from tangleway.kiosk.local_dates import local_date
 from tangleway.kiosk.members.charge_table import MemberCharge, MemberCharges
-from tangleway.kiosk.members.member_file import ListedMember, MemberFile
+from tangleway.kiosk.members.member_file import ListedMember, MemberFile, name_key
 from tangleway.kiosk.payments import ChargeRequest, ReportingPayments, TakenPayment
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.queries import SaleQueries
@@ -233,8 +232,9 @@ class OnAccountPayments:
         return await self._charges.get(sale) if is_members else None
 
     def _member(self, payer: str) -> ListedMember | None:
-        name = payer.removeprefix(MEMBER_PAYER)
-        return next((each for each in self.members.content().rows if each.name == name), None)
+        key = name_key(payer.removeprefix(MEMBER_PAYER))
+        rows = self.members.content().rows
+        return next((each for each in rows if name_key(each.name) == key), None)
 
     async def _left(self, member: ListedMember) -> int:
         if member.monthly_limit is None:
@@ -244,5 +244,4 @@ class OnAccountPayments:
 
     def _month(self, at_us: int = 0) -> str:
         """Return the month of a time, by default the current one. [µs since 1970]"""
-        at_s = (at_us or self._clock.now_us()) / US_PER_S
-        return f"{dt.datetime.fromtimestamp(at_s, zone_named(self.time_zone)):%Y-%m}"
+        return f"{local_date(at_us or self._clock.now_us(), zone_named(self.time_zone)):%Y-%m}"

@@ -11,6 +11,7 @@ share the daily limit of each link. A link lasts a year, unless its payer renews
 """
 
 import asyncio
+import datetime as dt
 import hmac
 import re
 from collections.abc import Awaitable, Callable, Iterable
@@ -20,9 +21,11 @@ import msgspec
 
 from ledger_core.units import US_PER_DAY
 from tangleway.kiosk.cards.prepaid import HASH_LENGTH
+from tangleway.kiosk.local_dates import local_date
 from tangleway.kiosk.rfid.link_requests import LinkRequest, LinkRequests
 from tangleway.kiosk.sales.queries import Spending
 from tangleway.runtime import Clock, Journal, JournalNotes
+from tangleway.runtime.accounts import zone_named
 
 ID_NOTE = "kiosk id/"
 """Prefix of the journal key for a linked id. The id's hash follows it."""
@@ -50,7 +53,7 @@ class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
     is_shared: bool = False
     """Whether several people have linked their cars with this id."""
     day: int = 0
-    """The day to which `spent` belongs, in UTC. [days since 1970]"""
+    """The day to which `spent` belongs. [days since 1970]"""
     spent: dict[str, int] = {}
     """The counted amounts of that day, by the sale's number. [base units]"""
     earlier: dict[int, dict[str, int]] = {}
@@ -102,9 +105,14 @@ class LinkedIds:
         journal: The journal that contains them.
         clock: Real time.
         secret: The key of the hashes.
+        time_zone: The zone in which days begin; empty for that of each sale's site, or else the
+            machine's.
     """
 
-    def __init__(self, journal: Journal, *, clock: Clock, secret: bytes) -> None:
+    def __init__(
+        self, journal: Journal, *, clock: Clock, secret: bytes, time_zone: str = ""
+    ) -> None:
+        self._zone = zone_named(time_zone)
         self._journal = journal
         self._notes = JournalNotes(journal, ID_NOTE, LinkedId)
         self._clock = clock
@@ -220,7 +228,7 @@ class LinkedIds:
             await self._notes.set(name, None)
         return is_linked
 
-    # The daily limit. A sale counts for the day (UTC) on which it began.
+    # The daily limit. A sale counts for the local day on which it began.
 
     def count_sales(self, spending_of: Callable[[str, str], Iterable[Spending]]) -> None:
         """Count a kiosk's sales towards the limits, see `SaleQueries.spending_of`."""
@@ -258,7 +266,12 @@ class LinkedIds:
         sales = self._spending_of(id_hash, payer)
         today = self._today()
         counted = linked.spent if linked.day == today else linked.earlier.get(today, {})
-        return counted | {each.number: each.amount for each in sales if each.day == today}
+        return counted | {each.number: each.amount for each in sales if self.days_ago(each) == 0}
+
+    def days_ago(self, sale: Spending) -> int:
+        """Return how many local midnights have passed since a sale began."""
+        zone = self._zone or sale.zone
+        return (local_date(self._clock.now_us(), zone) - local_date(sale.began_us, zone)).days
 
     def _today(self) -> int:
-        return self._clock.now_us() // US_PER_DAY
+        return (local_date(self._clock.now_us(), self._zone) - dt.date(1970, 1, 1)).days

@@ -6,12 +6,13 @@ The kiosk pays for all visitors from one account, so a site cannot answer these 
 An *id* names an RFID card or a car that is linked to a prepaid card.
 """
 
+import datetime as dt
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
+from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.basics.limits import KIOSK_SHARED_FOR_EXITS, KIOSK_UNPAID_OUTLET_S
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.sales.running import LiveSale
@@ -42,10 +43,11 @@ class Spending(NamedTuple):
 
     number: str
     """The sale's number."""
-    day: int
-    """The day on which it began, in UTC. [days since 1970]"""
+    began_us: int
     amount: int
     """Its cost; the most that it can cost while it runs. [base units]"""
+    zone: dt.tzinfo | None = None
+    """Its site's time zone, if the site has named one."""
 
 
 class SaleQueries:
@@ -316,7 +318,7 @@ class SaleQueries:
     def spending_of(self, id_hash: str, payer: str) -> list[Spending]:
         """Return what an id has spent from a prepaid card, as far as sales are kept."""
         return [
-            Spending(sale.number, sale.began_us // US_PER_DAY, self._cost_max(sale))
+            Spending(sale.number, sale.began_us, self._cost_max(sale), sale.quote.zone)
             for sale in self.latest_first()
             if (sale.id_hash, sale.payer) == (id_hash, payer)
         ]

@@ -4,6 +4,7 @@ An *id* names an RFID card, or a car that identifies itself. A *sealed* value is
 browser cannot change.
 """
 
+from collections import Counter
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import NamedTuple
@@ -170,20 +171,19 @@ class LinkPages:
     def _shown(self, form: ChangeLinkForm, link: LinkedId, request: web.Request) -> ShownLink:
         now_us = self._kiosk.now_us()
         sales = self._kiosk.sales.spending_of(form.id_hash, form.card)
-        today = now_us // US_PER_DAY
         days = SALES_KEPT_US // US_PER_DAY
-        spent = dict.fromkeys((each.day for each in sales), 0)
+        spent = Counter[int]()  # By the number of days since then.
         for each in sales:
             live = self._kiosk.live(each.number)
             so_far = 0 if live is None or live.progress is None else live.progress.cost
-            spent[each.day] += each.amount if live is None else so_far
+            spent[self._ids.days_ago(each)] += each.amount if live is None else so_far
 
         expires_us = link.ends_us(now_us)[form.card]
         return ShownLink(
             is_car=link.is_car,
             daily_limit=link.limit_of(form.card),
-            spent_today=spent.get(today, 0),
-            spent=sum(amount for day, amount in spent.items() if day > today - days),
+            spent_today=spent[0],
+            spent=sum(amount for ago, amount in spent.items() if ago < days),
             days=days,
             expires=datetime.fromtimestamp(expires_us / US_PER_S, UTC),
             has_expired=expires_us <= now_us,

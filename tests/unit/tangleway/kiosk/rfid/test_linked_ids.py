@@ -1,5 +1,8 @@
 """RFID cards and cars that pay from prepaid cards, each link with a limit for each day."""
 
+import datetime as dt
+from zoneinfo import ZoneInfo
+
 import msgspec
 import pytest
 
@@ -136,11 +139,10 @@ async def test_id_read_after_the_link_request_expired_is_not_linked(ids, clock):
 
 async def test_daily_limit_falls_with_spending_and_resets_the_next_day(ids, clock):
     await linked(ids, "anna")
-    today = clock.now_us() // US_PER_DAY
-    sales = [Spending(number="a", day=today, amount=200)]
+    sales = [Spending(number="a", began_us=clock.now_us(), amount=200)]
     ids.count_sales(lambda _id, _payer: sales)
     assert await ids.payer_of(TAG) == ("anna", 100)
-    sales.append(Spending(number="b", day=today, amount=250))
+    sales.append(Spending(number="b", began_us=clock.now_us(), amount=250))
     assert await ids.payer_of(TAG) == ("anna", 0)
     await clock.advance(US_PER_DAY / US_PER_S)
     assert await ids.payer_of(TAG) == ("anna", 300)
@@ -164,3 +166,25 @@ async def test_each_link_to_an_id_has_its_own_expiry(ids, clock):
     await clock.advance(1)
     await ids.renew("stranger", ids.hash_of(TAG))
     assert await ids.allowances(ids.hash_of(TAG)) == {"ben": 300}
+
+
+@pytest.mark.parametrize(
+    ("zone", "bought", "asked", "left"),
+    [
+        ("America/Los_Angeles", "18 14:00", "18 17:00", 100),
+        ("America/Los_Angeles", "18 17:00", "19 08:00", 300),
+        ("Europe/Berlin", "18 20:00", "19 00:05", 300),
+    ],
+)
+async def test_daily_limit_begins_again_at_local_midnight(journal, zone, bought, asked, left):
+    def at_us(time):
+        local = dt.datetime.fromisoformat(f"2027-01-{time}").replace(tzinfo=ZoneInfo(zone))
+        return round(local.timestamp()) * US_PER_S
+
+    clock = ManualClock()
+    clock.now_us = lambda: at_us(asked)
+    ids = LinkedIds(journal, clock=clock, secret=b"s" * 32, time_zone=zone)
+    assert await linked(ids, "anna")
+    ids.count_sales(lambda _id, _payer: [Spending("1", at_us(bought), 200)])
+
+    assert await ids.payer_of(TAG) == ("anna", left)
