@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from structlog.typing import FilteringBoundLogger
 
-from charger_agent.day_ahead.reading import PAST_KEPT_S, PriceDelivery
+from charger_agent.day_ahead.reading import PAST_KEPT_S, PriceDelivery, PriceReader
 from tangleway.capacity import QUARTERS_A_DAY, QuarterClock
 
 VERSIONS_KEPT = 4
@@ -27,8 +27,11 @@ class KnownPrices:
     advice = ""
     """What the owner should do if the prices have run out."""
 
-    def __init__(self, name: str, quarters: QuarterClock, log: FilteringBoundLogger) -> None:
+    def __init__(
+        self, name: str, quarters: QuarterClock, log: FilteringBoundLogger, *, reader: PriceReader
+    ) -> None:
         self._name = name
+        self._reader = reader
         self._quarters = quarters
         self._log = log
         self._version = 0
@@ -39,6 +42,7 @@ class KnownPrices:
         self._problem = ""
         self._warning = ""
         self._is_outdated = False  # Whether the latest delivery had only past prices.
+        self._has_placeholders = False
         self.changed = asyncio.Event()
         """Set with each new version."""
 
@@ -98,7 +102,8 @@ class KnownPrices:
         if self._problem:
             return f"{self._name} cannot be read, so {holds}: {self._problem}"
         if is_missing or self._is_outdated:
-            return f"{self._name} has no price for this hour, so {holds}: {self.advice}"
+            cause = " (a day of zeros counts as none)" if self._has_placeholders else ""
+            return f"{self._name} has no price for this hour{cause}, so {holds}: {self.advice}"
         if self._now().timestamp() in self._secondary:
             return (
                 f"{self._name} has only a secondary auction for this hour, so that is billed:"
@@ -108,6 +113,7 @@ class KnownPrices:
 
     def start_with(self, saved: Mapping[int, float]) -> None:
         """Fill gaps with the prices from before a restart, and make that the oldest version."""
+        saved = self._reader.plausible(saved, self._now())
         prices = {**self.latest, **saved, **self.confirmed}
         self._secondary -= saved.keys()
         self._version += 1
@@ -124,6 +130,7 @@ class KnownPrices:
                 self._log.warning(message, file=self._name, reason=note)
         self._notes = delivery.notes
         self._warning = delivery.warning
+        self._has_placeholders = delivery.has_placeholders
         self._is_outdated = max(delivery.by_start_s, default=0) < self._now().timestamp()
 
         new = delivery.by_start_s

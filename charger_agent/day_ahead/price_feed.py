@@ -44,9 +44,8 @@ class PriceFeed(KnownPrices):
         self, url: str, quarters: QuarterClock, ports: DevicePorts, *, reader: PriceReader
     ) -> None:
         self._address = FeedAddress(url)
-        super().__init__(f"the feed at {self._address.host}", quarters, ports.log)
+        super().__init__(f"the feed at {self._address.host}", quarters, ports.log, reader=reader)
         self._clock = ports.clock
-        self._reader = reader
         self._has_tried = False
         self._retry_after_s = 0.0
         self._gap = ""

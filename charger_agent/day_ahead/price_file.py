@@ -32,9 +32,8 @@ class PriceFile(KnownPrices):
         *,
         reader: PriceReader | None = None,
     ) -> None:
-        super().__init__(path.name, quarters, log)
+        super().__init__(path.name, quarters, log, reader=reader or PriceReader())
         self._path = path
-        self._reader = reader or PriceReader()
         self._stamp: tuple[int, int, int] | None = None
         self._executor = ThreadPoolExecutor(1, thread_name_prefix="energy prices")
         self._reading: Future[PriceDelivery] | None = None

@@ -7,13 +7,11 @@ from ledger_core.units import S_PER_HOUR
 from tangleway.basics.quantity_text import kw_text
 from tangleway.session_replay.estimates import may_be_too_low
 from tangleway.session_replay.playing import PastSite
-from tangleway.table_readers import PER_EURO, PastSessions, looks_like_watts
+from tangleway.settings.prices_in_cents import Goods
+from tangleway.table_readers import PastSessions, looks_like_watts
 
 USUAL_W = 11_000
 """The highest power of a session in our own layout that names none. [W]"""
-
-PER_KWH_MAX = 5
-"""A higher usual price is probably in cents or for a megawatt-hour."""
 
 # A price of at least 1 that is so many times the other side's is probably in cents.
 SELLING_FACTOR_MAX = 4
@@ -108,14 +106,19 @@ def price_warnings(
     Args:
         currency: The currency that their table names.
     """
-    if (usual := _usual_size(per_kwh)) >= PER_KWH_MAX * PER_EURO.get(currency, 1):
+    yield from size_warnings(per_kwh, what, currency=currency)
+    if sum(each < 0 for each in per_kwh) > sum(each > 0 for each in per_kwh):
+        effect = "buying earns money" if what == "prices" else "selling costs money"
+        yield f"most {what} are negative, so {effect}: check that their sign is not reversed"
+
+
+def size_warnings(per_kwh: Sequence[float], what: str, *, currency: str) -> Iterator[str]:
+    """Yield a warning if prices are implausibly high."""
+    if (usual := _usual_size(per_kwh)) >= Goods.ENERGY.highest_in(currency or "EUR"):
         yield (
             f"{what} are around {usual:.0f}, which looks like cents or a price per MWh: check that"
             " they are for one kWh"
         )
-    if sum(each < 0 for each in per_kwh) > sum(each > 0 for each in per_kwh):
-        effect = "buying earns money" if what == "prices" else "selling costs money"
-        yield f"most {what} are negative, so {effect}: check that their sign is not reversed"
 
 
 def spread_warnings(buying: Sequence[float], selling: Sequence[float]) -> Iterator[str]:

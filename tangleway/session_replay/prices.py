@@ -94,5 +94,6 @@ def _timed(market: EnergyPrices) -> TimedValues:
         values=market.per_kwh,
         is_zoned=market.is_zoned,
         zone=market.zone,
+        is_numbered=market.is_numbered,
         notes=market.notes,
     )

@@ -18,12 +18,12 @@ from tangleway.session_replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite
 from tangleway.session_replay.tables import text_table
 from tangleway.table_readers import (
     SPRING,
-    PlaceClock,
     TableOptions,
     TimedValues,
     changes_clock,
     read_pairs,
     rows_by_utc,
+    series_clock,
     usual_step_s,
 )
 
@@ -121,7 +121,7 @@ class QuarterValues:
         if given.is_zoned or not past.is_zoned:
             return given
         self.uses_local_time |= not given.zone
-        rows = sorted(rows_by_utc(given.times_s, PlaceClock(given.zone or past.zone)).items())
+        rows = sorted(rows_by_utc(given, series_clock(given, usual=past.zone)).items())
         values = [given.values[row] for _, row in rows]
         return replace(given, times_s=[at_s for at_s, _ in rows], values=values, is_zoned=True)
 

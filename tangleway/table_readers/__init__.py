@@ -9,7 +9,7 @@ ambiguous, the user is asked, with the column's name; nothing is guessed.
 - `times` and `numbers` read a whole column in the one format that fits all of it;
 - `sessions`, `prices` and `timed_values` define the needed columns, and their usual names;
 - `left_out` accounts for the rows that are no valid sessions, and `ignored_columns` for columns;
-- `clocks` converts all to the same time zone.
+- `stated_zones` finds a table's time zone, and `clocks` converts all to the same time zone.
 
 Energy communities read the files of their meters with the same parts. The names here serve our
 own packages, and are not public.
@@ -20,6 +20,7 @@ from tangleway.table_readers.clocks import (
     priced,
     prices_in_utc,
     rows_by_utc,
+    series_clock,
     sessions_in_utc,
 )
 from tangleway.table_readers.day_hours import SPRING, changes_clock
@@ -27,7 +28,7 @@ from tangleway.table_readers.left_out import RowAccount
 from tangleway.table_readers.numbers import NumberColumn, is_number, plain_number
 from tangleway.table_readers.past_session import PastSession, PastSessions
 from tangleway.table_readers.powers import looks_like_watts
-from tangleway.table_readers.price_columns import CLOCK_COLUMN, PRICE_COLUMNS
+from tangleway.table_readers.price_columns import CLOCK_COLUMN, PRICE_COLUMNS, names_end
 from tangleway.table_readers.prices import EnergyPrices, in_currency_of, read_prices
 from tangleway.table_readers.questions import OpenQuestions
 from tangleway.table_readers.selling_prices import SELLING_OPTIONS, read_selling_prices
@@ -41,6 +42,7 @@ from tangleway.table_readers.session_columns import (
 )
 from tangleway.table_readers.sessions import read_sessions
 from tangleway.table_readers.sheets import WORKBOOKS, table_text
+from tangleway.table_readers.stated_zones import stated_zone
 from tangleway.table_readers.tables import TableOptions, TextTable, cell_text
 from tangleway.table_readers.timed_values import (
     LOAD_COLUMN,
@@ -49,9 +51,9 @@ from tangleway.table_readers.timed_values import (
     read_pairs,
 )
 from tangleway.table_readers.times import DateOrder, TimeColumn, clock_s, is_time, number_of
-from tangleway.table_readers.units import PER_EURO, is_same_currency
+from tangleway.table_readers.units import is_same_currency
 from tangleway.table_readers.words import words_of
-from tangleway.table_readers.zones import PlaceClock, named_zone
+from tangleway.table_readers.zones import PlaceClock, fitting_clock
 
 COLUMN_NAMES = (
     *(each.name for each in (*SESSION_COLUMNS, CHARGING_TIME, *PAYMENT_COLUMNS, *CLOCK_COLUMNS)),
@@ -63,7 +65,6 @@ COLUMN_NAMES = (
 
 __all__ = [
     "COLUMN_NAMES",
-    "PER_EURO",
     "SELLING_OPTIONS",
     "SPRING",
     "WORKBOOKS",
@@ -82,12 +83,13 @@ __all__ = [
     "cell_text",
     "changes_clock",
     "clock_s",
+    "fitting_clock",
     "in_currency_of",
     "is_number",
     "is_same_currency",
     "is_time",
     "looks_like_watts",
-    "named_zone",
+    "names_end",
     "number_of",
     "on_one_clock",
     "plain_number",
@@ -99,7 +101,9 @@ __all__ = [
     "read_selling_prices",
     "read_sessions",
     "rows_by_utc",
+    "series_clock",
     "sessions_in_utc",
+    "stated_zone",
     "table_text",
     "usual_step_s",
     "words_of",

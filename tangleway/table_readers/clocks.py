@@ -1,7 +1,8 @@
 """Converts sessions and prices to one time zone: some files use UTC, others local time."""
 
-from collections.abc import Iterable
-from datetime import UTC, datetime
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime, tzinfo
+from itertools import groupby, pairwise
 
 import msgspec
 
@@ -10,7 +11,11 @@ from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.left_out import RowFault
 from tangleway.table_readers.past_session import PastSessions
 from tangleway.table_readers.prices import EnergyPrices
-from tangleway.table_readers.zones import PlaceClock
+from tangleway.table_readers.series import usual_step_s
+from tangleway.table_readers.timed_values import TimedValues
+from tangleway.table_readers.zones import PlaceClock, fitting_clock
+
+ZONE_ADVICE = "write it into their heading, as in 'Start (UTC+1)', or correct --time-zone"
 
 
 def on_one_clock(
@@ -34,15 +39,35 @@ def on_one_clock(
         )
     if not place:
         return past, prices
-    past = sessions_in_utc(past, PlaceClock(past.zone or place))
-    prices = prices_in_utc(prices, PlaceClock(prices.zone or place))
+    past = sessions_in_utc(past, place)
+    prices = prices_in_utc(prices, series_clock(prices, setting=zone, usual=place))
     return msgspec.structs.replace(past, zone=place), prices
 
 
-def sessions_in_utc(past: PastSessions, clock: PlaceClock) -> PastSessions:
-    """Convert sessions from local time to UTC."""
+def series_clock(
+    series: EnergyPrices | TimedValues,
+    *,
+    setting: str = "",
+    usual: str | tzinfo,
+    advice: str = ZONE_ADVICE,
+) -> PlaceClock:
+    """Return the clock of values over time; see `fitting_clock`."""
+    is_own = isinstance(series, TimedValues) and series.is_own
+    known_s = set(() if series.is_zoned or is_own else series.times_s)
+    # Where an interval ends with the change, its start may be written in either hour.
+    doubled_s = [at_s for at_s in known_s if at_s + S_PER_HOUR in known_s]
+    if series.is_numbered:  # A day that lacks any one hour may be right.
+        doubled_s = [at_s for at_s in doubled_s if at_s - S_PER_HOUR in known_s]
+    return fitting_clock(doubled_s, stated=series.zone, setting=setting, usual=usual, advice=advice)
+
+
+def sessions_in_utc(past: PastSessions, zone: str) -> PastSessions:
+    """Convert sessions from local time to UTC; `zone` is for those whose file states none."""
     if past.is_zoned:
         return past
+    starts_s = [] if past.has_own_layout else [each.start_s for each in past.sessions]
+    advice = f"{ZONE_ADVICE}; if only that session is wrong, delete it"
+    clock = fitting_clock(starts_s, stated=past.zone, setting=zone, usual="", advice=advice)
     # A session that lasts while clocks are set back may seem to end before it begins.
     restored = [
         session
@@ -91,7 +116,7 @@ def prices_in_utc(prices: EnergyPrices, clock: PlaceClock) -> EnergyPrices:
     """
     if prices.is_zoned:
         return prices
-    rows = rows_by_utc(prices.times_s, clock)
+    rows = rows_by_utc(prices, clock)
 
     def length_s(time_s: int) -> float:
         local_s = prices.times_s[rows[time_s]]
@@ -113,14 +138,31 @@ def prices_in_utc(prices: EnergyPrices, clock: PlaceClock) -> EnergyPrices:
     )
 
 
-def rows_by_utc(local_times_s: Iterable[int], clock: PlaceClock) -> dict[int, int]:
+def rows_by_utc(series: EnergyPrices | TimedValues, clock: PlaceClock) -> dict[int, int]:
     """Return the positions of sorted local times, by their time in UTC. [s since 1970]"""
     rows: dict[int, int] = {}
-    previous_s = None
-    for row, local_s in enumerate(local_times_s):
-        rows.setdefault(clock.moment_s(local_s, is_second=local_s == previous_s), row)
-        previous_s = local_s
+    days = (list(each) for _, each in groupby(series.times_s, key=lambda at_s: at_s // S_PER_DAY))
+    moments_s = (at for day in days for at in _moments_s(day, clock, series.is_numbered))
+    for row, moment_s in enumerate(moments_s):
+        rows.setdefault(moment_s, row)
     return rows
+
+
+def _moments_s(times_s: Sequence[int], clock: PlaceClock, is_numbered: bool) -> Iterator[int]:
+    """Convert the sorted local times of one day to UTC."""
+    are_second = [False, *(earlier == later for earlier, later in pairwise(times_s))]
+    midnight_s = times_s[0] // S_PER_DAY * S_PER_DAY
+    begins_s = clock.moment_s(midnight_s)
+    length_s = clock.moment_s(midnight_s + S_PER_DAY) - begins_s
+    step_s = usual_step_s(sorted(set(times_s))) if is_numbered else 0
+    if len(times_s) * step_s != length_s:
+        pairs = zip(times_s, are_second, strict=True)
+        return (clock.moment_s(at_s, is_second=is_second) for at_s, is_second in pairs)
+
+    # Numbered intervals follow each other, whichever hour the clocks skip or repeat.
+    keys = [(at // S_PER_HOUR, again, at) for at, again in zip(times_s, are_second, strict=True)]
+    numbers = {key: number for number, key in enumerate(sorted(keys))}
+    return (begins_s + numbers[key] * step_s for key in keys)
 
 
 def priced(past: PastSessions, prices: EnergyPrices) -> PastSessions:

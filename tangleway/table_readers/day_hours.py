@@ -16,6 +16,7 @@ PARTS_A_DAY_MAX = 100
 # hour is missing in spring and repeated in autumn.
 SPRING = frozenset({3, 4})
 AUTUMN = frozenset({9, 10, 11})
+SOUTHERN_AUTUMN = 4
 
 
 def is_hour(text: str) -> bool:
@@ -24,8 +25,11 @@ def is_hour(text: str) -> bool:
 
 
 def _parse_interval_number(text: str) -> int | None:
-    """Return the number of an hour or quarter hour in a cell, or None if it has none."""
-    number = number_of(plain_cell(text))
+    """Return the number of an hour or quarter hour in a cell, or None if it has none.
+
+    `2A` and `2B` are the hour that is repeated in autumn.
+    """
+    number = number_of(plain_cell(text).upper().removesuffix("A").removesuffix("B"))
     is_count = number is not None and number.is_integer() and 0 <= number <= PARTS_A_DAY_MAX
     return int(number) if number is not None and is_count else None
 
@@ -52,6 +56,10 @@ class DayHours:
         for day_s, text in cells:
             if day_s is not None and (number := _parse_interval_number(text)) is not None:
                 self._counts[day_s].add(number)
+
+        self.are_numbers = bool(self._counts)
+        """Whether the cells count the intervals of a day. Which hour the clocks skip or repeat then
+        depends on the zone; `read` assumes the third, and `rows_by_utc` corrects that."""
 
         highest = max(map(max, self._counts.values()), default=0)
         self._lowest = 0 if any(0 in counts for counts in self._counts.values()) else 1

@@ -18,11 +18,11 @@ from tangleway.table_readers.columns import (
 from tangleway.table_readers.numbers import NumberColumn, is_empty, is_number
 from tangleway.table_readers.price_columns import PRICE_COLUMNS, TIME_COLUMN, first_time
 from tangleway.table_readers.price_units import price_unit
+from tangleway.table_readers.stated_zones import named_zone
 from tangleway.table_readers.tables import TableOptions, TextTable
 from tangleway.table_readers.times import is_time
 from tangleway.table_readers.units import CURRENCIES, is_same_currency, money_unit
 from tangleway.table_readers.words import words_of
-from tangleway.table_readers.zones import named_zone
 
 PREFERRED = "EUR"
 """The preferred currency if there are several, and the wanted one is not among them."""
@@ -130,7 +130,7 @@ def _columns_of_other_clocks(sheet: TextTable, *, is_zoned: bool) -> set[int]:
         is_zoned: Whether to use the columns in UTC.
     """
     times = {
-        column: named_zone(words_of(name)) == "UTC"
+        column: named_zone(name) == "UTC"
         for column, name in enumerate(sheet.header)
         if TIME_COLUMN.rank(name) is not None and _mostly_has(sheet, column, _is_time)
     }

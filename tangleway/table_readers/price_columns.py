@@ -1,14 +1,28 @@
 """The columns of energy prices, with their names at exchanges, grid operators and suppliers."""
 
-from tangleway.table_readers.columns import WantedColumn
+from tangleway.table_readers.columns import WantedColumn, matches_patterns
 from tangleway.table_readers.day_hours import is_hour
 from tangleway.table_readers.numbers import is_number
 from tangleway.table_readers.times import is_time
+from tangleway.table_readers.words import words_of
 
 UNTIL = """
     end, *ende, until, =to, =bis, fin, hasta, =tot, slut, =til, =till, =do, stop, updat, publish,
     modif
 """
+
+END_WORDS = """
+    =end, =ends, =ending, =ended, =ende, =bis, =to, =until, =till, =slut, =sluttid, =fin, =tot,
+    =enddatum, =endzeit, =eind, =einde, =eindtijd, =sluttidpunkt, =fine, =fim, =hasta
+"""
+
+AEMO_ENDS = frozenset({"settlementdate", "intervaldatetime"})
+"""The headings under which Australia's market operator writes the ends of intervals."""
+
+
+def names_end(heading: str) -> bool:
+    """Return whether the heading of times says that they mark the ends of their intervals."""
+    return matches_patterns(heading, END_WORDS) or "".join(words_of(heading)) in AEMO_ENDS
 
 
 def first_time(text: str) -> str:
@@ -24,7 +38,7 @@ TIME_COLUMN = WantedColumn(
         inizi, =od, =fra, =fran, poczat;
         mtu;
         datetime, date time, timestamp, *zeitstempel, horodat;
-        date, datum, fecha, data, dato, =pvm, paiva, =dag, =day, =tag, =den, =dia;
+        date, settlementdate, datum, fecha, data, dato, =pvm, paiva, =dag, =day, =tag, =den, =dia;
         time, hour, *zeit, hora, heure, =ora, tijd, =tid, *tidpunkt, unix, godz, klo, =cas
     """,
     never=UNTIL,

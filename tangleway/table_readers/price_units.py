@@ -1,14 +1,17 @@
 """Finds the unit of energy prices: euros per megawatt-hour, cents or pence per kilowatt-hour."""
 
+import re
 from collections.abc import Sequence
 from statistics import median
 
 import msgspec
 
+from tangleway.settings.prices_in_cents import PER_EURO
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.numbers import NumberColumn, is_empty
+from tangleway.table_readers.price_columns import PRICE_COLUMNS
 from tangleway.table_readers.tables import TableOptions, TextTable
-from tangleway.table_readers.units import PER_EURO, MoneyUnit, money_unit
+from tangleway.table_readers.units import MoneyUnit, money_unit
 from tangleway.table_readers.words import words_of
 
 PER_KWH_BELOW = 1.0
@@ -26,6 +29,12 @@ per megawatt-hour. This is right even for currencies whose units are worth littl
 TAXES = frozenset({"vat", "mwst", "tva", "iva", "btw", "moms"})
 """Words for taxes in a column's name. They show that the prices are for consumers, who pay for
 kilowatt-hours, often in cents."""
+
+_BEFORE_KWH = re.compile(r"(?:^|[(\[]|\bin) ?(?![A-Z]{3}\b)([^\W\d_]+)\.? ?/ ?(?i:kwh)")
+"""Matches what stands in the place of money, as in `(senti/kWh)`, but no currency code."""
+
+WHOLE_UNITS = frozenset({"fr", "sfr", "francs", "franken", "rs", "token", "r", "rm"})
+"""Words for money that are no hundredths, although they do not show the currency."""
 
 
 class PriceUnit(msgspec.Struct, frozen=True):
@@ -70,7 +79,11 @@ def price_unit(
     # The text around a table may also name amounts of energy, which say nothing about prices.
     per_unit_words = tuple(word for word in about if word.startswith("per"))
     energy = next(filter(None, map(_energy_unit, (*words, per_unit_words))), "")
-    if energy or money.factor < 1:  # A price in cents is never for a megawatt-hour.
+    # An unknown word may mean cents, so only the size of the prices can show the unit.
+    unknown = "" if money.currency else next(filter(None, map(_unknown_money, texts)), "")
+    if (
+        energy and not unknown
+    ) or money.factor < 1:  # A price in cents is never for a megawatt-hour.
         return PriceUnit(money.factor / (1_000 if energy == "mwh" else 1), money.currency)
 
     # The unit is unknown, but the size of the prices may show it.
@@ -80,6 +93,11 @@ def price_unit(
     if usual < PER_KWH_BELOW and highest < SPIKE_BELOW:
         note = "the prices have no unit; assuming kilowatt-hour"
         return PriceUnit(1.0, money.currency, (note,), guessed="kWh")
+    if unknown:
+        raise PastFileError(
+            f"column {name!r} has no unit that is known, and {unknown!r} may mean cents: add it, as"
+            " in --column unit=ct/kWh"
+        )
     is_taxed = bool(TAXES & set(words_of(name)))
     if is_taxed or (not money.currency and highest < PER_MWH_FROM):
         raise PastFileError(
@@ -115,6 +133,12 @@ def price_numbers(
         if len(fits) == 1:
             return fits[0]
         raise
+
+
+def _unknown_money(text: str) -> str:
+    """Return the word in the place of a unit's money, if it is no word for prices."""
+    words = (each for each in _BEFORE_KWH.findall(text) if each.lower() not in WHOLE_UNITS)
+    return next((each for each in words if PRICE_COLUMNS[1].rank(each) is None), "")
 
 
 def _first_value(sheet: TextTable, column: int) -> str:

@@ -1,7 +1,7 @@
 """Reads columns of time zones, and finds a site's zone from the offsets of its times."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import cache
 
 from ledger_core.units import S_PER_HOUR
@@ -18,6 +18,9 @@ CANDIDATES = """
 
 FITTING_MIN = 0.95
 """The share of times whose offset must fit a zone. Exports are often wrong when clocks change."""
+
+SEASONS_S = (1_768_435_200, 1_784_073_600)
+"""A day in January and one in July, which show both offsets of a zone. [s since 1970]"""
 
 _UTC_NAMES = frozenset({"UTC", "GMT", "UCT", "Zulu", "Universal", "GMT0", "GMT+0", "GMT-0"})
 
@@ -48,12 +51,29 @@ def zone_of_offsets(offsets: Iterable[tuple[int, int]]) -> str:
     counts = Counter(ahead_s for _, ahead_s in offsets)
     if not any(counts):
         return ""
-    hours, rest_s = divmod(next(iter(counts)), S_PER_HOUR)
-    if len(counts) == 1 and not rest_s and -12 <= hours <= 14:
-        return f"Etc/GMT{-hours:+}"
+    if fixed := _fixed_zone(counts):
+        return fixed
     for name in CANDIDATES.split():
         clock = PlaceClock(name)
         fitting = sum(clock.shown_s(at_s) == at_s + ahead_s for at_s, ahead_s in offsets)
         if fitting >= FITTING_MIN * len(offsets):
             return name
     return ""
+
+
+def zone_with_offsets(offsets_s: set[int]) -> str:
+    """Return a time zone that has just these offsets in a year; empty if none is known."""
+    if offsets_s == {0}:
+        return "UTC"
+    fitting = (
+        name
+        for name in CANDIDATES.split()
+        if {PlaceClock(name).shown_s(at_s) - at_s for at_s in SEASONS_S} == offsets_s
+    )
+    return _fixed_zone(offsets_s) or next(fitting, "")
+
+
+def _fixed_zone(offsets_s: Collection[int]) -> str:
+    hours, rest_s = divmod(min(offsets_s, default=0), S_PER_HOUR)
+    is_fixed = len(offsets_s) == 1 and not rest_s and -12 <= hours <= 14
+    return f"Etc/GMT{-hours:+}" if is_fixed else ""

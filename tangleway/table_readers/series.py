@@ -7,7 +7,7 @@ from itertools import compress, pairwise
 from typing import NamedTuple
 
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
-from tangleway.table_readers.day_hours import AUTUMN, HOURS_A_DAY, changes_clock
+from tangleway.table_readers.day_hours import AUTUMN, HOURS_A_DAY, SOUTHERN_AUTUMN, changes_clock
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.joined_lists import LABEL
 from tangleway.table_readers.price_columns import first_time
@@ -232,5 +232,5 @@ def unexpectedly_repeated_times(times: Counter[int | None]) -> list[int]:
         for time_s in repeated
         if times[time_s] > 2
         or len(hours[time_s // S_PER_DAY]) > 1
-        or not changes_clock(time_s, AUTUMN)
+        or not changes_clock(time_s, AUTUMN | {SOUTHERN_AUTUMN})
     ]

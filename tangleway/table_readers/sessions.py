@@ -386,8 +386,7 @@ class _SessionCollector:
 
     def notes(self, sessions: Sequence[PastSession]) -> Iterator[str]:
         """Yield notes on the valid sessions."""
-        mismatches = self._energy.meter_mismatches
-        if 0 < mismatches * 2 < len(sessions):
+        if mismatches := self._energy.meter_mismatches:
             yield (
                 f"in {mismatches:,} sessions, the energy differs from the difference"
                 " of the meter readings; using the energy"
@@ -403,6 +402,7 @@ class _SessionCollector:
         yield from (*of_layout(sessions), *of_times(sessions))
         yield from self.power.notes() if self.power else ()
         yield from self._spare.notes() if self._spare else ()
+        yield from filter(None, [self.stays.zone_note])
         if self.stays.mixes_zones:
             yield "only some times have a time zone, so some may be misread: write all alike"
         if self.stays.unreadable:

@@ -12,6 +12,7 @@ from tangleway.table_readers.numbers import NumberColumn, is_empty
 from tangleway.table_readers.questions import VALUE_LENGTH_MAX
 from tangleway.table_readers.row_zones import local_zone, zone_in, zone_of_offsets
 from tangleway.table_readers.session_columns import CLOCK_COLUMNS, DURATION
+from tangleway.table_readers.stated_zones import named_zone, zone_of_table
 from tangleway.table_readers.tables import TableOptions, TextTable
 from tangleway.table_readers.times import (
     UNITS_S,
@@ -22,7 +23,7 @@ from tangleway.table_readers.times import (
     is_time,
 )
 from tangleway.table_readers.words import words_of
-from tangleway.table_readers.zones import PlaceClock, named_zone
+from tangleway.table_readers.zones import PlaceClock
 
 Stay = tuple[int | None, int | None]
 """Arrival and departure, each None if missing. [s]"""
@@ -61,6 +62,8 @@ class Stays:
         """The site's time zone; empty if the table does not show it."""
         self.mixes_zones = False
         """Whether some times lack the time zone that others have."""
+        self.zone_note = ""
+        """A sentence if the table states a zone that is not understood."""
         self._has_row_zones = False
         self._time_s: Callable[[str], int | None]
 
@@ -127,11 +130,14 @@ class Stays:
             del positions["duration"]
 
     def _find_zone(self, sheet: TextTable, time: TimeColumn) -> None:
-        """Find the zone in a column of zones, in the heading of the starts, or in their cells."""
+        """Find the zone in the cells of the starts, or wherever the table states it."""
         column = self._positions["start"]
         start = sheet.header[column]
         is_ocpi = sheet.is_document and start.split(" ")[-1] in OCPI_TIMES
-        named = "UTC" if is_ocpi else named_zone(words_of(start))
+        named = "UTC" if is_ocpi else named_zone(start)
+        if not (named or time.is_zoned or "zone" in self._positions):
+            clock = sheet.header[self._positions.get("start_clock", column)]
+            named, self.zone_note = zone_of_table(sheet, f"{start} {clock}")
         self.is_zoned = time.is_zoned or named == "UTC"
         self.mixes_zones = time.mixes_zones
 

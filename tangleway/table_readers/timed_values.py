@@ -46,6 +46,10 @@ class TimedValues(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the times are in UTC; if not, they are local."""
     zone: str = ""
     """The time zone of local times, if the table names it."""
+    is_numbered: bool = False
+    """Whether the table numbers the intervals of each day, instead of giving their times."""
+    is_own: bool = False
+    """Whether a script has made up the times, and so may have included the hour that is skipped."""
     has_dates: bool = True
     """Whether the times are dates; if not, they count from the first midnight."""
     notes: tuple[str, ...] = ()
@@ -72,13 +76,14 @@ def read_pairs(sheet: TextTable, options: TableOptions) -> TimedValues:
             " '2027-01-04 08:30'"
         )
     number = NumberColumn(name, cells, decimal=options.decimal or likely_decimal(cells))
-    return _timed_values(
+    found = _timed_values(
         starts_s,
         list(map(number.read, cells)),
         name=name,
         is_zoned=isinstance(column, TimeColumn) and column.is_zoned,
         has_dates=isinstance(column, TimeColumn),
     )
+    return msgspec.structs.replace(found, is_own=True)
 
 
 def read_load(table: str | TextTable, options: TableOptions) -> TimedValues:
@@ -110,7 +115,10 @@ def read_load(table: str | TextTable, options: TableOptions) -> TimedValues:
         factor *= 3_600 / (usual_step_s(sorted(set(filter(None, starts_s)))) or 3_600)
     values = [None if value is None else value * factor for value in map(number.read, cells)]
     load = _timed_values(starts_s, values, name=f"column {name!r}", is_zoned=times.is_zoned)
-    return msgspec.structs.replace(load, zone=times.zone)
+    notes = (*load.notes, *filter(None, [times.note]))
+    return msgspec.structs.replace(
+        load, zone=times.zone, is_numbered=times.is_numbered, notes=notes
+    )
 
 
 def _timed_values(

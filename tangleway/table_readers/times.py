@@ -64,7 +64,8 @@ _DATE = r"""(?:[^\W\d]{2,10}\.?,?\s+)?
 """Matches a date, perhaps after a weekday. Its parts are called `a`, `b` and `c`, because their
 order is not known yet; `mark` is the separator."""
 
-_CLOCK_PART = r"""(?P<hour>\d{1,2})[:.hH](?P<minute>\d{2})(?:[:.](?P<second>\d{2})(?:[.,]\d+)?)?
+_CLOCK_PART = r"""(?P<hour>\d{1,2})[AB]?[:.hH](?P<minute>\d{2})
+    (?:[:.](?P<second>\d{2})(?:[.,]\d+)?)?
     \s*(?P<half>[AaPp]\.?\s?[Mm]\.?)?(?:\s?(?:Uhr|uhr|h)\b)?"""
 
 _ZONE = rf"""\(?(?P<zone>Z|(?:UTC|GMT)?[+-]\d{{2}}:?\d{{2}}|[+-]\d{{2}}|{"|".join(_HOURS_AHEAD)})\)?
@@ -84,8 +85,10 @@ _CLOCK_FIRST = re.compile(r"(\d{1,2}:\d{2}(?::\d{2})?(?:\s?[AaPp][Mm])?),?\s+(\S
 _JOINED = re.compile(r"((?:19|20)\d\d)([01]\d)([0-3]\d)(?:[T_ ]?([0-2]\d):?([0-5]\d):?([0-5]\d)?)?")
 """Matches times without separators: `20260303` and `20260303T091516`."""
 
-_CLOCK = re.compile(r"(\d{1,2})[:.hH](\d{2})(?:[:.](\d{2})(?:[.,]\d+)?)?\s*([AaPp]\.?\s?[Mm]\.?)?")
-"""Matches a time of day."""
+_CLOCK = re.compile(
+    r"(\d{1,2})[AB]?[:.hH](\d{2})(?:[:.](\d{2})(?:[.,]\d+)?)?\s*([AaPp]\.?\s?[Mm]\.?)?"
+)
+"""Matches a time of day. `2A:00` and `2B:00` are the hour that is repeated in autumn."""
 
 _DURATION = re.compile(
     r"(?:(\d{1,3})(?:\.|\s*(?:d|days?|tage?|jours?|dagen|dias?|giorni),?\s*))?"

@@ -29,20 +29,16 @@ _HUNDREDTHS = {
     "centesimi": "EUR", "centimos": "EUR", "centimo": "EUR", "snt": "EUR", "¢": "USD",
     "pence": "GBP", "penny": "GBP", "gbx": "GBP", "ore": "kr", "grosz": "PLN", "groszy": "PLN",
     "gr": "PLN", "rappen": "CHF", "rp": "CHF", "halere": "CZK", "p": "GBP", "c": "EUR",
+    "centime": "EUR", "centesimo": "EUR", "centavos": "EUR", "senti": "EUR", "sent": "EUR",
+    "sentti": "EUR", "senttia": "EUR", "centi": "EUR", "centai": "EUR", "centov": "EUR",
+    "centen": "EUR", "eurocent": "EUR", "eurocents": "EUR", "eurct": "EUR", "ceur": "EUR",
+    "eurc": "EUR", "hal": "CZK", "filler": "HUF", "bani": "RON", "grosze": "PLN", "oere": "kr",
 }  # fmt: skip
 """The currency for each name of a hundredth, such as `cent`. Three currencies have an öre; `kr`
 stands for any of them."""
 
-_SHORT = frozenset({"p", "c", "gr", "rp"})
-"""Letters that mean money only in front of a unit of energy, as in `p/kWh`."""
-
-PER_EURO = {
-    "SEK": 11, "NOK": 12, "DKK": 7.5, "kr": 10, "ISK": 145, "PLN": 4.3, "CZK": 25, "HUF": 400,
-    "RON": 5, "RSD": 117, "UAH": 45, "TRY": 45, "JPY": 165, "CNY": 8, "KRW": 1600, "INR": 95,
-    "BRL": 6, "MXN": 21, "CLP": 1050, "ZAR": 20, "THB": 38, "IDR": 18_000, "PHP": 65, "VND": 29_000,
-}  # fmt: skip
-"""Approximate value of a euro in currencies whose units are worth much less. This is exact enough
-to distinguish a price per kilowatt-hour from a price per megawatt-hour."""
+_SHORT = frozenset({"p", "c", "gr", "rp", "sent", "hal", "filler"})
+"""Words that mean money only in front of a unit of energy, as in `p/kWh` and `c€/kWh`."""
 
 
 class MoneyUnit(msgspec.Struct, frozen=True):
@@ -60,7 +56,8 @@ def money_unit(words: Sequence[str]) -> MoneyUnit:
     >>> money_unit(("preis", "ct", "perkwh")), money_unit(("cost", "nok"))
     (MoneyUnit(currency='EUR', factor=0.01), MoneyUnit(currency='NOK', factor=1.0))
     """
-    followed = zip(words, (*words[1:], ""), strict=False)
+    others = [word for word in words if word not in _SIGNS and word not in CURRENCIES]
+    followed = zip(others, (*others[1:], ""), strict=False)
     hundredth = next(
         (
             _HUNDREDTHS[word]
@@ -71,6 +68,8 @@ def money_unit(words: Sequence[str]) -> MoneyUnit:
     )
     code = next((word.upper() for word in words if word in CURRENCIES), "")
     sign = next((_SIGNS[word] for word in words if word in _SIGNS), "")
+    if hundredth == "EUR" and sign:  # Dollars have cents, too.
+        hundredth = sign
     return MoneyUnit(code or hundredth or sign, 0.01 if hundredth else 1.0)
 
 

@@ -1,6 +1,6 @@
-"""Local time: finds the time zone in a column's name, and converts times."""
+"""Converts local times, and checks that they can be those of their time zone."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable
 from datetime import UTC, datetime, tzinfo
 from functools import lru_cache
 from zoneinfo import ZoneInfo
@@ -8,26 +8,15 @@ from zoneinfo import ZoneInfo
 from ledger_core.units import S_PER_HOUR
 from tangleway.table_readers.errors import PastFileError
 
-_NAMED = {
-    "utc": "UTC", "gmt": "UTC", "zulu": "UTC",
-    "cet": "Europe/Brussels", "cest": "Europe/Brussels", "mez": "Europe/Brussels",
-    "mesz": "Europe/Brussels", "eet": "Europe/Helsinki", "eest": "Europe/Helsinki",
-    "wet": "Europe/Lisbon", "west": "Europe/Lisbon", "bst": "Europe/London",
-}  # fmt: skip
-"""Time zones by abbreviation; those for summer and winter time are the same zone."""
-
-
-def named_zone(words: Sequence[str]) -> str:
-    """Return the time zone in a column's name, such as `MTU (CET/CEST)`; empty if there is none."""
-    return next((_NAMED[word] for word in words if word in _NAMED), "")
+CHANGE_HOURS = frozenset({23, 0, 1, 2, 3})
+"""The hours of the day that some zone skips in spring."""
 
 
 class PlaceClock:
     """Converts between UTC and the local time of a place.
 
     Args:
-        zone: The place's time zone, such as `Europe/Amsterdam`, or a known abbreviation; empty:
-            UTC.
+        zone: The place's time zone, such as `Europe/Amsterdam`; empty: UTC.
 
     Raises:
         PastFileError: There is no such time zone.
@@ -67,6 +56,12 @@ class PlaceClock:
         """Return whether a local time occurs twice, because clocks are set back. [s since 1970]"""
         return self.moment_s(shown_s) < self.moment_s(shown_s, is_second=True)
 
+    def first_skipped_s(self, times_s: Iterable[int]) -> int | None:
+        """Return the first of some local times that does not exist, because clocks skip it."""
+        at_night = (each for each in times_s if each // S_PER_HOUR % 24 in CHANGE_HOURS)
+        skipped = (at for at in at_night if self.moment_s(at) > self.moment_s(at, is_second=True))
+        return min(skipped, default=None)
+
     def _find_ahead_s(self, hour: int) -> int:
         """Return how far local time is ahead of UTC in an hour, which is counted since 1970. [s]"""
         ahead = _moment(hour).astimezone(self._zone).utcoffset()
@@ -77,6 +72,31 @@ class PlaceClock:
         shown = _moment(hour).replace(tzinfo=self._zone, fold=int(is_second))
         ahead = shown.utcoffset()
         return 0 if ahead is None else round(ahead.total_seconds())
+
+
+def fitting_clock(
+    times_s: Collection[int], *, stated: str, setting: str, usual: str | tzinfo, advice: str
+) -> PlaceClock:
+    """Return the clock of a file's local times. One that its zone skips proves another zone.
+
+    Args:
+        stated: The zone that the file states, if any. It counts unless the times disprove it.
+        setting: The zone that the user has set for the file, if any.
+        usual: The place's zone, for a file that has neither.
+        advice: How the user sets the zone.
+
+    Raises:
+        PastFileError: The times fit neither zone.
+    """
+    zones: list[str | tzinfo] = [each for each in (stated, setting) if each]
+    for zone in zones or [usual]:
+        clock = PlaceClock(zone)
+        if (skipped_s := clock.first_skipped_s(times_s)) is None:
+            return clock
+    raise PastFileError(
+        f"{datetime.fromtimestamp(skipped_s or 0, UTC):%Y-%m-%d %H:%M} does not exist in {zone},"
+        f" so the times have another zone, such as UTC or Etc/GMT-1 (CET all year): {advice}"
+    )
 
 
 def _moment(hour: int) -> datetime:

@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import Annotated
 
 import typer
+from msgspec.structs import replace
 from typer import Argument, Option
 
 from ledger_core import TOKEN, InputError
@@ -21,6 +22,7 @@ from tangleway.session_replay import (
     with_tariff,
     write_replay,
 )
+from tangleway.session_replay.checks import size_warnings
 from tangleway.session_replay.file_options import table_options
 from tangleway.session_replay.tables import table_of
 from tangleway.settings import UNITS, quantity
@@ -200,6 +202,8 @@ def _read_sessions_and_prices(
     if not past.has_dates:
         raise InputError(f"{file.name} has hours instead of dates: write dates, as the prices have")
     past, costs = on_one_clock(past, in_currency_of(costs, past.currency), zone)
+    doubts = size_warnings(costs.per_kwh, "prices", currency=costs.currency)
+    costs = replace(costs, notes=(*costs.notes, *doubts))
     return priced(past, costs), costs
 
 

@@ -37,19 +37,14 @@ from tangleway.operations.sites.site_file import check_files_and_devices, read_p
 from tangleway.operations.sites.supply import GridSupply, outlet_power, power_text, watts, with_unit
 from tangleway.runtime.accounts import machine_zone
 from tangleway.settings import SettingsError, read_table
-from tangleway.settings.prices_in_cents import Goods
+from tangleway.settings.prices_in_cents import PER_EURO, Goods
 from tangleway.settings.quantities import LOOKS_LIKE_BASE_UNITS
 
-PER_EURO = {
-    **dict.fromkeys(("EUR", "CHF", "GBP", "USD"), 1),
-    **dict.fromkeys(("AUD", "BGN", "CAD", "NZD", "SGD"), 2),
-    **dict.fromkeys(("AED", "BRL", "ILS", "PLN", "RON"), 5),
-    **dict.fromkeys(("CNY", "DKK", "HKD", "NOK", "SEK"), 10),
-    **dict.fromkeys(("CZK", "MXN", "ZAR"), 25),
-    **dict.fromkeys(("INR", "RSD"), 100),
-    "HUF": 400,
-}
-"""Roughly how many units of a currency make a euro, only to suggest a price and a limit."""
+_SUGGESTED = """
+    AED AUD BGN BRL CAD CHF CNY CZK DKK EUR GBP HKD HUF ILS INR MXN NOK NZD PLN RON RSD SEK SGD USD
+    ZAR
+"""
+"""The currencies whose worth is steady enough to suggest a price and a limit."""
 
 # The suggested price of a kWh, and the least limit of one purchase. [euros]
 USUAL_PRICE = Decimal("0.49")
@@ -450,7 +445,8 @@ class SiteDraft(msgspec.Struct):
 
     @property
     def _per_euro(self) -> int:
-        return PER_EURO.get(self._currency.code or "", 0)
+        code = self._currency.code or ""
+        return PER_EURO[code] if code in _SUGGESTED.split() else 0
 
 
 def _template(name: str) -> Template:

@@ -47,12 +47,16 @@ from tangleway.extras.community.shares import (
     Quarters,
     QuarterSums,
     bought,
+    kwh_text,
     quarter_sums,
     sold,
 )
 
 PRIVATE_FROM = 5
 """With fewer members than this, the sums reveal much about a neighbour's day."""
+
+IMBALANCE_MILLI_WH_MAX = MILLI_WH_PER_KWH // 10
+"""A smaller difference between all that is bought and sold in a month is about a cent. [mWh]"""
 
 _Energy = Annotated[int, msgspec.Meta(ge=0, le=QUARTER_ENERGY_MAX * 100)]
 _QuarterEnergy = Annotated[int, msgspec.Meta(ge=0, le=QUARTER_ENERGY_MAX)]
@@ -260,6 +264,7 @@ class _Billing:
                 "by the grid operator's shares, owners get more than members pay: add the metering"
                 " points that are left out, or correct from and until"
             )
+        self._note_imbalance()
         self._note_empty_days()
         if len(bills) < PRIVATE_FROM:
             self._notes.append("with so few members, the sums on a bill show the neighbours' days")
@@ -434,6 +439,19 @@ class _Billing:
             for each in both
             for meter in each.silent_meters
         ]
+
+    def _note_imbalance(self) -> None:
+        """Explain why members pay for more or less energy than owners are paid for."""
+        paid = self._bought.sum(axis=0)
+        credited = self._sold.sum(axis=0)
+        differs = np.abs(paid - credited) > ROUNDING_MILLI_WH + len(self._members)
+        if abs(int(paid.sum() - credited.sum())) > IMBALANCE_MILLI_WH_MAX and differs.any():
+            self._notes.append(
+                f"members pay for {kwh_text(int(paid.sum()))}, but owners are paid for"
+                f" {kwh_text(int(credited.sum()))}, because the grid operator's shares on"
+                f" {self._month.days_text(differs)} include meters of no member, or do not add up:"
+                " add those meters, or correct from and until"
+            )
 
     def _note_empty_days(self) -> None:
         """Point out days on which most members have drawn nothing: exports fill gaps with 0."""

@@ -24,6 +24,7 @@ from pathlib import Path
 
 import msgspec
 
+from ledger_core import Currency, using_currency
 from tangleway.basics.private_files import public_files
 from tangleway.basics.user_files import SERIES_BYTES_MAX, SETTINGS_BYTES_MAX, read_file
 from tangleway.basics.whole_files import settle_folder, write_whole
@@ -121,7 +122,8 @@ class MonthFolder:
             for pattern in self.settings.file_patterns
             if not any(file_matches(each.name, pattern) for each in tables)
         ]
-        result.notes += settings_warnings(self.settings)
+        with using_currency(Currency(self.settings.currency)):
+            result.notes += settings_warnings(self.settings)
         return result
 
     def issue(self, result: MonthBills) -> Path:

@@ -76,6 +76,23 @@ QUALITY_HEADING = _any_of(
 
 _UNUSED = _any_of(r"geen verbruik|no consumption|(pas de|aucune) consommation|kein verbrauch")
 
+REMARK_HEADING = _any_of(
+    r"<(stav|state|flags?|tila|laatu|jako[sś][cć]|kennzeichen|remarks?|bemerkung|hinweis|notes?)>",
+    r"<(comments?|kommentar|opmerking|info|q|mm)>",
+)
+"""Such a column may say that a zero is no reading, too."""
+
+_MEASURED = _any_of(
+    r"^(L1|W|A|R|M|OK|A04)$|<(ok|measured|actual|real|r[eé]el|valid|gemessen|gemeten|g(ü|ue)ltig)",
+    r"<(wahr|echt|mesur|misurat|uppmätt|mitattu|naměřen|good|final)",
+)
+
+_NO_VALUE = _any_of(
+    r"^(A02|n/?a)$|<(not|no|nicht|kein\w*|niet|geen|non|pas) (de )?(avail|verf|vorh|besch|disp)",
+    r"<(not|nicht|niet|non|no|kein\w*|geen) (ok|measur|gemessen|gemeten|mesur|dat|val|wert|mess)",
+    r"unknown|unbekannt|unavail",
+)
+
 _GRADES = {
     PROVISIONAL: _any_of(
         r"\bL3\b|^[TVF]$|vorl(ä|ae)ufig|provis|provvis|voorlopig|pr[eé]limin|tempor|fraglich",
@@ -137,6 +154,16 @@ def unit_in_title(rows: Sequence[Sequence[str]]) -> str:
 def grade_of(status: str) -> int:
     """Return `PROVISIONAL`, `ESTIMATED`, or 0 for a measured value."""
     return next((grade for grade, words in _GRADES.items() if words.search(status)), 0)
+
+
+def is_known_status(status: str) -> bool:
+    """Return whether a status says that its value is measured, estimated or provisional."""
+    return bool(_MEASURED.search(status) or grade_of(status) or means_zero(status))
+
+
+def means_no_value(status: str) -> bool:
+    """Return whether a status says that there is no reading."""
+    return bool(_NO_VALUE.search(status)) and not grade_of(status)
 
 
 def means_zero(status: str) -> bool:

@@ -184,6 +184,28 @@ class TableLayout:
             self._statuses[own] = np.max(grades, axis=0), zeros
         return self._statuses[own]
 
+    def remark_columns(self, position: int) -> list[int]:
+        """Return the columns whose cells may say that a column's zeros are no readings."""
+        found = [at for at in self._remark_columns if at != position]
+        return [position + 1] if position + 1 in found else found
+
+    @cached_property
+    def _remark_columns(self) -> list[int]:
+        table = self._table
+        return [
+            at
+            for at in self._others
+            if at in self.status_columns
+            or (
+                (
+                    re.search("(?i)status|qualit", heading := table.heading(at))
+                    or headings.REMARK_HEADING.search(heading)
+                )
+                and not headings.unit_in(heading)
+                and len(table.body.distinct(at)) <= DESCRIPTIONS_MAX
+            )
+        ]
+
     def unit(self, column: ValueColumn) -> str:
         """Return the unit that is stated for a column; empty if kWh has to be assumed."""
         options = self._options

@@ -38,6 +38,11 @@ from tangleway.extras.community.headings import (
 from tangleway.extras.community.known_meters import KnownMeters
 from tangleway.extras.community.layouts import TableLayout
 from tangleway.extras.community.months import QUARTERS_A_DAY, BillingMonth
+from tangleway.extras.community.placeholders import (
+    StatusColumn,
+    stale_counts,
+    stale_energies,
+)
 from tangleway.extras.community.quarter_tables import (
     FILE_NAME,
     Indexes,
@@ -187,6 +192,8 @@ class _TableReader:
         self._nothing: Values = np.broadcast_to(np.nan, month.quarters)
         """A month without any values."""
         self._implausible: list[str] = []
+        self._statuses: dict[int, StatusColumn] = {}
+        self._usual_statuses = set[str]()
 
     def read(self) -> None:
         if self.is_report:
@@ -228,8 +235,16 @@ class _TableReader:
         numbers = self._table.numbers(wanted)
         self._check_totals(numbers, names=ids)
         quarters = self._table.quarters(self._all_rows)
+        for at in wanted:
+            if ids[at + 1 : at + 2] == ["MM"]:
+                self._learn_statuses(at + 1, numbers[at])
         for (meter, direction), periods in points.items():
             for columns in periods:
+                for at in columns.values():
+                    if at + 1 in self._statuses:
+                        numbers[at] = self._without_zeros(
+                            numbers[at], at + 1, rows=self._all_rows, quarters=quarters
+                        )
                 values = {
                     code: self._by_quarter(numbers[at] * MILLI_WH_PER_KWH, quarters, ids[at])
                     for code, at in columns.items()
@@ -304,6 +319,10 @@ class _TableReader:
             names = list(map(table.heading, range(self._width)))
             self._check_totals({c.position: numbers[c.position] for c in columns}, names=names)
 
+        for position in {each.position for each in columns}:
+            for at in self._layout.remark_columns(position):
+                self._learn_statuses(at, numbers[position])
+
         table.has_counts_at_ends = ends_at_a_count(columns[0], likely[columns[0].meter])
         kind = self._kind_of_values(columns)
         # One heading such as "consumption" may stand above the values of roofs, too.
@@ -354,8 +373,12 @@ class _TableReader:
         for column in columns:
             unit = self._layout.unit(column)
             quarters = self._table.quarters(column.rows, is_register=are_counts)
-            scaled = column.values * MILLI_WH[unit or "kWh"]
             name = self._meters.ids.get(column.meter, "it")
+            values = column.values
+            for at in self._layout.remark_columns(column.position):
+                values = self._without_zeros(values, at, rows=column.rows, quarters=quarters)
+            values = self._without_stalls(values, quarters, name, are_counts=are_counts)
+            scaled = values * MILLI_WH[unit or "kWh"]
             energies.append(self._by_quarter(scaled, quarters, name, is_register=are_counts))
             if self._layout.status_columns:
                 own = self._layout.status(column.position)[0][column.rows]
@@ -410,13 +433,61 @@ class _TableReader:
             self._file.unknown += [f"{source.meter} ({stated})"] * bool(np.nansum(energy))
         else:
             direction = stated if stated in listed else min(listed)
-            # Some files write all energy that is fed in as negative numbers.
-            is_negated = direction is Direction.FEEDS and not (energy > 0).any()
+            # Some files write all energy that is fed in as negative numbers, others all that is
+            # drawn. Those could be a roof's, so the settings must name their columns.
+            may_be_negated = direction is Direction.FEEDS or bool(self._options.draws)
+            is_negated = may_be_negated and not (energy > 0).any()
             parts = {direction: -energy if is_negated else energy}
         for direction, part in parts.items():
             self._add(msgspec.structs.replace(source, direction=direction), part, quality=quality)
 
     # --- All layouts
+
+    def _learn_statuses(self, at: int, values: Values) -> None:
+        """Note which statuses in a column stand beside real energies, for all of the table."""
+        if at not in self._statuses:
+            body = self._table.body
+            codes = body.codes[:, at].astype(np.int64)
+            texts = {code: cell_text(body.cells[code]) for code in np.unique(codes).tolist()}
+            self._statuses[at] = StatusColumn(texts, codes)
+        self._usual_statuses.update(self._statuses[at].usual(values))
+
+    def _without_zeros(
+        self, values: Values, at: int, *, rows: Indexes, quarters: Indexes
+    ) -> Values:
+        """Return values without the zeros that their status in a column marks as placeholders."""
+        for text, has_status in self._statuses[at].doubtful(rows, self._usual_statuses):
+            is_missing = has_status & (values == 0)
+            values = np.where(is_missing, np.nan, values)
+            if is_missing.any() and self._days_text(quarters[is_missing]):
+                status = f"the status {text[:60]!r}" if text else "no status"
+                self._file.notes.append(
+                    f"zeros with {status} count as missing readings; if they are real, change that"
+                    " status to 'measured'"
+                )
+        return values
+
+    def _without_stalls(
+        self, values: Values, quarters: Indexes, meter: str, *, are_counts: bool
+    ) -> Values:
+        """Return values without those of a logger that has stood still, and then caught up."""
+        known = np.flatnonzero(~np.isnan(values))
+        times, first = np.unique(quarters[known], return_index=True)
+        ordered = values[known[first]]
+        stale = times[stale_counts(ordered) if are_counts else stale_energies(np.abs(ordered))]
+        if not len(stale):
+            return values
+        if days := self._days_text(stale):
+            self._file.notes.append(
+                f"{meter} stands still or reads 0 on {days}, and then jumps, so those readings"
+                " count as missing: get them from the grid operator"
+            )
+        return np.where(np.isin(quarters, stale), np.nan, values)
+
+    def _days_text(self, quarters: Indexes) -> str:
+        """Return the month's days with some quarter hours; empty if all lie outside."""
+        flags = np.isin(np.arange(self._month.quarters), quarters)
+        return self._month.days_text(flags) if flags.any() else ""
 
     def _check_totals(self, numbers: dict[int, Values], *, names: Sequence[str]) -> None:
         """Compare the sums of columns with those that the file states."""

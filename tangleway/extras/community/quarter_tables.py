@@ -10,9 +10,9 @@ file's clock shows them; *moments* are in UTC.
 
 import math
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property, lru_cache
-from itertools import compress, islice
+from itertools import chain, compress, islice
 
 import numpy as np
 from numpy.typing import NDArray
@@ -40,9 +40,11 @@ from tangleway.table_readers import (
     PlaceClock,
     TimeColumn,
     clock_s,
+    fitting_clock,
     is_number,
     is_time,
-    named_zone,
+    names_end,
+    stated_zone,
     words_of,
 )
 
@@ -56,14 +58,11 @@ TITLE_DATES_MAX = 4
 FORMAT_SAMPLE = 50_000
 """From how many different numbers their format is taken."""
 
+VALUE_COLUMNS_SAMPLE = 10
+"""How many columns of numbers show whether a row is empty."""
+
 JITTER_S = 60
 """How far a time may be from a full quarter hour: loggers are late, and workbooks round. [s]"""
-
-END_WORDS = frozenset(
-    {"end", "ende", "bis", "to", "until", "till", "slut", "sluttid", "fin", "tot"}
-    | {"enddatum", "endzeit", "eind", "einde", "eindtijd", "sluttidpunkt", "fine", "fim", "hasta"}
-)
-"""Words in the heading of times that mark the end of their quarter hour."""
 
 START_WORDS = frozenset(
     {"start", "begin", "beginn", "von", "from", "van", "vanaf", "debut", "inizio", "inicio"}
@@ -229,17 +228,55 @@ class QuarterTable:
             shown_s[1:] += S_PER_DAY * (np.diff(shown_s) == QUARTER_S - S_PER_DAY)
         self.shown_s = shown_s
 
-        self._words = words_of(" ".join(self.heading(at) for at in (*dates[:1], *clocks[:1])))
-        zone = named_zone(self._words) or self._options.time_zone or self._month.zone
-        self._clock = PlaceClock("UTC" if is_zoned else zone)
+        heading = " ".join(self.heading(at) for at in (*dates[:1], *clocks[:1]))
+        self._words = words_of(heading)
+        self._names_end = names_end(heading)
+        self._clock = PlaceClock("UTC") if is_zoned else self._local_clock(heading)
 
         [first_row] = self.body.rows(slice(1))
         is_range = any(start_of(first_row[at]) != cell_text(first_row[at]) for at in dates + clocks)
         is_pair = len({int(found[0][0]) for found in candidates}) > 1
         self._has_both_ends = is_range or is_pair or len(clocks) > 1
         if is_pair and not clocks:
-            is_named = END_WORDS.intersection(words_of(self.heading(dates[1])))
-            self._drop_long_rows(candidates[1][0] - shown_s, is_end_named=bool(is_named))
+            is_named = names_end(self.heading(dates[1]))
+            self._drop_long_rows(candidates[1][0] - shown_s, is_end_named=is_named)
+
+    def _local_clock(self, heading: str) -> PlaceClock:
+        """Return the clock of times without a zone of their own, judged by the whole file."""
+        others = [at for at in range(self.body.codes.shape[1]) if at not in self.time_columns]
+        stated = stated_zone(
+            heading,
+            columns=((self.heading(at), self._texts(at)) for at in others),
+            title=" ".join(
+                filter(None, chain(*self.title, *(map(cell_text, r) for r in self.foot)))
+            ),
+        )
+        if stated.note and not self._options.time_zone:
+            self.notes.append(stated.note)
+
+        # A full hour may be the end of a quarter hour, and empty rows only fill up a day.
+        shown_s = (self.shown_s + JITTER_S) // QUARTER_S * QUARTER_S
+        is_evidence = shown_s % S_PER_HOUR > 0
+        has_value = np.zeros_like(is_evidence)
+        for at in islice(filter(self._has_values, others), VALUE_COLUMNS_SAMPLE):
+            has_value |= self.body.codes[:, at] > 0
+        return fitting_clock(
+            np.unique(shown_s[is_evidence & has_value]).tolist(),
+            stated=stated.name,
+            setting=self._options.time_zone or "",
+            usual=self._month.zone,
+            advice=option_hint("time_zone"),
+        )
+
+    def _has_values(self, column: int) -> bool:
+        """Return whether a column has numbers that change, unlike an id."""
+        codes = self.body.codes[:, column]
+        return self.has_numbers(column) and bool((codes != codes[0]).any())
+
+    def _texts(self, column: int) -> Iterator[str]:
+        """Yield a column's first cell, and its different ones only if they are asked for."""
+        yield cell_text(self.body.cells[self.body.codes[0, column]])
+        yield from map(cell_text, self.body.distinct(column))
 
     def _drop_long_rows(self, lengths_s: Indexes, *, is_end_named: bool) -> None:
         """Leave out the rows that last longer than a quarter hour, such as the sums of days."""
@@ -255,7 +292,7 @@ class QuarterTable:
         """Whether times mark the ends of quarter hours: by option, heading, or their span."""
         if self._has_both_ends:
             return False
-        if self._options.times or END_WORDS.intersection(self._words):
+        if self._options.times or self._names_end:
             return self._options.times != "start"
         if START_WORDS.intersection(self._words):
             return False

@@ -18,6 +18,7 @@ from tangleway.extras.community.errors import CommunityError
 from tangleway.extras.community.months import time_zone
 from tangleway.extras.community.shares import WHOLE_SHARE
 from tangleway.settings import MONEY, CurrencyCode
+from tangleway.settings.prices_in_cents import Goods
 
 MEMBERS_MAX = 10_000
 """Maximum number of members: a small town, whose month still fits into memory."""
@@ -119,13 +120,14 @@ class MeterFileOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown
     times: Literal["start", "end"] | None = None
     """Whether a time marks the start or the end of its quarter hour."""
     time_zone: str | None = None
-    """The time zone of files that name none, if it is not the community's."""
+    """The time zone of files that state none or a disproved one, if it is not the community's."""
     values: Literal["interval", "register"] | None = None
     """Whether a value is the energy of one quarter hour, or the count of a meter's register."""
     column: str | tuple[str, ...] = ()
     """The heading of the values, or several whose values are added up."""
     draws: str | tuple[str, ...] = ()
-    """Like `column`, for what is drawn. It may also be a word that stands beside the values."""
+    """Like `column`, for what is drawn. It may also be a word that stands beside the values. These
+    may all be negative."""
     feeds: str | tuple[str, ...] = ()
     """Like `draws`, for what is fed in."""
     meter: str | None = None
@@ -176,6 +178,11 @@ class CommunitySettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         self._check_names()
         self._check_meters()
         self._check_shares()
+
+    @property
+    def priced_goods(self) -> dict[str, Goods]:
+        """What each price is for, by its key; see `prices_in_cents`."""
+        return dict.fromkeys(("price", "earns"), Goods.MARKET_ENERGY)
 
     @staticmethod
     def currency_beside(_table: dict[str, Any], _folder: Path) -> Currency:

@@ -13,7 +13,6 @@ from tangleway.table_readers.clocks import sessions_in_utc
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.sessions import read_sessions
 from tangleway.table_readers.times import TimeColumn, is_time
-from tangleway.table_readers.zones import PlaceClock
 from tests.unit.tangleway.table_readers.past_sessions import cdr
 
 LANGUAGES = """bg bs ca cs cy da de de_AT el en_GB es et eu fi fr ga gl hr hu is it lb lt lv mk mt
@@ -128,7 +127,7 @@ def test_refund_row_reduces_the_amount_paid_for_its_session(rows, paid) -> None:
 def test_session_duration_is_correct_across_a_dst_change(column, stay, minutes) -> None:
     usual = "2026-01-01 10:00," + ("2:00" if column == "Duration" else "2026-01-01 12:00")
     local = read_sessions(f"Start,{column},kWh\n{usual},5\n{stay},5\n")
-    past = sessions_in_utc(local, PlaceClock("Europe/Berlin"))
+    past = sessions_in_utc(local, "Europe/Berlin")
     assert past.sessions[1].end_s - past.sessions[1].start_s == minutes * 60
     assert not past.left_out
 

@@ -1,0 +1,38 @@
+"""Sessions follow the same rule for time zones as prices and meter files."""
+
+import pytest
+
+from tangleway.table_readers import read_sessions, sessions_in_utc
+from tangleway.table_readers.errors import PastFileError
+
+NOON_S = 1_783_684_800  # 2026-07-10 12:00 UTC
+
+
+@pytest.mark.parametrize(
+    ("head", "hour"),
+    [
+        ("Start", 14),
+        ("Time zone: UTC\nStart", 12),
+        ("Start (UTC+1)", 13),
+        ("Times in EEST\nStart", 15),
+    ],
+)
+def test_stated_zone_comes_before_that_of_the_site(head, hour):
+    past = read_sessions(f"{head},End,kWh\n2026-07-10 {hour}:00,2026-07-10 18:00,9.5")
+
+    assert sessions_in_utc(past, "Europe/Berlin").sessions[0].start_s == NOON_S
+
+
+def test_start_that_the_zone_skips_is_refused():
+    past = read_sessions("Start,End,kWh\n2026-03-29 02:20,2026-03-29 08:00,9.5")
+
+    with pytest.raises(PastFileError, match=r"02:20 does not exist in Europe/Berlin.*--time-zone"):
+        sessions_in_utc(past, "Europe/Berlin")
+    assert len(sessions_in_utc(past, "Etc/GMT-1").sessions) == 1
+
+
+def test_energies_that_differ_from_most_meter_readings_are_reported():
+    rows = (f"2026-07-1{n} 08:00,2026-07-1{n} 18:00,7.5,{n}00.5,{n}11.5" for n in range(1, 5))
+    past = read_sessions("\n".join(("Start,End,kWh,Meter start (kWh),Meter end (kWh)", *rows)))
+
+    assert any("in 4 sessions, the energy differs" in note for note in past.notes)
