@@ -18,7 +18,7 @@ from tests.ordinary.nights.judge import (
     overloads,
     worth,
 )
-from tests.ordinary.nights.plan import generated_night, time_of_day
+from tests.ordinary.nights.plan import FREE_IDLE_H, generated_night, time_of_day
 from tests.ordinary.pins import plan_of
 
 COMMAND = "python -m tests.ordinary.nights"
@@ -37,6 +37,9 @@ def totals_of(night, outcomes):
         outcome = outcomes[stay]
         totals["apart" if is_counted_apart(night, stay, outcome) else "stays"] += 1
         totals[outcome_of(found)] += bool(found) or not is_counted_apart(night, stay, outcome)
+        totals["revenue"] += outcome.paid
+        totals["given"] += outcome.given
+        totals["idle fees"] += max(0, outcome.billed_idle_h - FREE_IDLE_H) * night.fee
         totals["cold"] += any(each.cause == "no preheating" for each in found)
         totals["early"] += stay.payer != "visitor" and stay.leaves < stay.ready
         totals["preheating"] += outcome.has_preheated
@@ -78,7 +81,11 @@ def show_rates(totals, found):
         "overloads by a station's habit, ended within two minutes:",
         f"{totals['brief overloads']}, together {totals['brief overloads s']:.0f} s",
     )
-    always = ("overload", "wrong bill", "unfair fee", "short minimum charge")
+    say(
+        f"given away after doubtful gaps, all to cars that had stayed: {totals['given']:.2f} €,",
+        f"beside a revenue of {totals['revenue']:.2f} €; idle fees: {totals['idle fees']:.2f} €",
+    )
+    always = ("overload", "wrong bill", "wrong account", "unfair fee", "short minimum charge")
     for cause in dict.fromkeys((*always, *counts)):
         say(f"{cause}: {counts[cause]}")
         for seed, failure in found:

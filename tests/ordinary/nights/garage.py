@@ -17,13 +17,14 @@ from aiohttp import ClientError, ClientSession, DummyCookieJar, TCPConnector
 from msgspec.structs import replace as changed
 
 from charger_agent import ChargerSettings
-from charger_agent.agent import ChargerAgent
+from charger_agent.agent import ChargerDeviceHost
+from charger_agent.staff.events import events_between, read_stored
 from ledger_core import TOKEN
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import desk_socket, run_kiosk
 from tangleway.kiosk.members.charge_table import MemberCharges
 from tangleway.negotiation import DialogueState
-from tangleway.runtime import AgentSettings, BuyerSessions, SqlJournal, end_tasks
+from tangleway.runtime import AgentSettings, BuyerSessions, EarlyPorts, SqlJournal, end_tasks
 from tangleway.runtime.ledger.proofs import ReceiptFolder
 from tangleway.settings import load
 from tangleway.wallet import encode_address
@@ -42,6 +43,13 @@ from tests.visits.virtual_time import SkippingLoop, wait
 
 MIDNIGHT_S = 1_800_057_600
 
+STAFF_RARER = {
+    "charger_agent.staff.monitor.CHECK_INTERVAL_S": 30,
+    "charger_agent.staff.monitor.RUN_SAVED_US": 900 * 10**6,
+    "charger_agent.staff.monitor.RUNNER_INTERVAL_S": 3_600,
+    "charger_agent.staff.kiosk_watch.REPORT_INTERVAL_S": 60,
+}
+
 
 @dataclass
 class Outcome:
@@ -51,6 +59,12 @@ class Outcome:
     paid: float = 0
     billed_kwh: float = 0
     billed_idle_h: float = 0
+    unsold_kwh: float = 0
+    """What the staff's list has for the outlet, from this car's arrival until the next one's."""
+    given_kwh: float = 0
+    """The part of that which is on the car's bills, and which the site has given away."""
+    given: float = 0
+    """The price of that, with the idle fee of its time."""
     is_open: bool = False
     """Whether a sale has not ended, ten minutes after the last car has left."""
     is_refused: bool = False
@@ -95,6 +109,7 @@ class Garage:
         self.site, self.night, self.outcomes, self._is_exact = site, night, outcomes, is_exact
         self.bays, self.visitors = {}, {}
         self._numbers = range(1, (night.outlets or max(each.outlet for each in night.stays)) + 1)
+        self._file, self._more = site.folder / "staff.db", {}
         self._url = f"ws://127.0.0.1:{free_port()}/ocpp"
 
     def hour(self):
@@ -118,6 +133,7 @@ class Garage:
             if task.done() and not task.cancelled():
                 task.result()
         await self._read_bills()
+        self._read_unsold()
 
     async def _stay(self, stay):
         bay, outcome = self.bays[stay.outlet], self.outcomes[stay]
@@ -188,6 +204,8 @@ class Garage:
                 if is_there and stay.comes - 0.05 <= began <= stay.leaves:
                     outcome.paid += (entry.paid - sale.credited) / TOKEN
                     outcome.billed_kwh += entry.quantity / 1000
+                    if sale.gap is not None:
+                        outcome.given += (sale.bill.total - entry.paid + sale.credited) / TOKEN
                     outcome.billed_idle_h += sale.bill.usage.idle_s / 3600
                     outcome.is_open |= not entry.ended
                     outcome.has_used_up_amount |= entry.paid >= 0.99 * sale.terms.limits.amount_max
@@ -195,6 +213,15 @@ class Garage:
                         f"{time_of_day(began)} to {time_of_day(_hour_of(entry.changed_at_us))}:"
                         f" a sale of {entry.quantity} Wh, {entry.state}: {entry.reason}"
                     )
+
+    def _read_unsold(self):
+        for event in read_stored(self._file, lambda file: events_between(file, 0, 2**62)):
+            here = [each for each in self.outcomes if str(each.outlet) == event.outlet]
+            if event.kind == "unsold" and here:
+                earlier = [each for each in here if each.comes <= _hour_of(event.at_us)]
+                outcome = self.outcomes[max(earlier or here, key=lambda each: each.comes)]
+                outcome.unsold_kwh += event.energy_wh / 1000
+                outcome.given_kwh += event.energy_wh / 1000 if event.receipt else 0
 
     # The garage.
 
@@ -204,6 +231,8 @@ class Garage:
         site.clock.offset_us += round((first - 0.1 - self.hour()) * 3600e6)
         if not self._is_exact:
             enter(cheap_night(self))
+        for name, value in STAFF_RARER.items():
+            enter(patch(name, value))
         enter(patch("tangleway.runtime.Telemetry.publish", lambda *_, **__: None))
         enter(patch.object(CardBuyer, "open", lambda *_, **__: self.buyer(CardBuyer, "kiosk")))
         file = await SqlJournal.open(site.folder / "members.db")  # Their table needs SQL.
@@ -268,9 +297,18 @@ class Garage:
         await wait(5)
 
     async def sell(self):
-        async with self.site.town.runtime(self._settings, "charger") as runtime:
-            self.seller = ChargerAgent(self._settings, replace(runtime, currency=EURO))
-            await self.seller.run()
+        pricing = changed(self._settings.pricing, time_zone="Etc/UTC")
+        settings = changed(self._settings, journal=str(self._file), pricing=pricing, **self._more)
+        host, journal = ChargerDeviceHost(settings), await SqlJournal.open(self._file)
+        try:
+            async with self.site.town.runtime(settings, "charger") as runtime:
+                shared = {name: getattr(runtime, name) for name in ("clock", "random", "log")}
+                async with host.open(EarlyPorts(runtime.key_pair, journal=journal, **shared)):
+                    self.sales_journal = runtime.journal
+                    self.seller = host.agent(replace(runtime, currency=EURO))
+                    await self.seller.run()
+        finally:
+            await journal.close()
 
     @asynccontextmanager
     async def buyer(self, kind, name):

@@ -1,27 +1,16 @@
-"""A garage whose site also answers the staff's commands, for the dashboard's tests and pictures."""
+"""A garage that sends the staff's commands, for the dashboard's tests and pictures."""
 
 import asyncio
-from dataclasses import replace
-from unittest.mock import patch
 
 import msgspec
 
 from charger_agent import ChargerSettings
-from charger_agent.agent import ChargerDeviceHost
 from charger_agent.staff import SiteCommand, SiteReply, SiteView, site_socket
 from tangleway.buying import CardBuyer, PurchaseOrder
-from tangleway.runtime import EarlyPorts, SqlJournal
 from tangleway.runtime.links import ask_agent_async
 from tests.ordinary.nights.garage import Garage, Outcome
-from tests.visits.stage import EURO, _play
+from tests.visits.stage import _play
 from tests.visits.virtual_time import SkippingLoop, wait
-
-RARER = {
-    "charger_agent.staff.monitor.CHECK_INTERVAL_S": 30,
-    "charger_agent.staff.monitor.RUN_SAVED_US": 900 * 10**6,
-    "charger_agent.staff.monitor.RUNNER_INTERVAL_S": 3_600,
-    "charger_agent.staff.kiosk_watch.REPORT_INTERVAL_S": 60,
-}
 
 
 def watch(night, observer, *, is_exact=False, **settings):
@@ -34,8 +23,6 @@ def watch(night, observer, *, is_exact=False, **settings):
     results = []
 
     async def scenario(site):
-        for name, value in RARER.items():
-            site.stack.enter_context(patch(name, value))
         garage = StaffedGarage(site, night, settings, is_exact=is_exact)
         await garage.open()
         site.beside(garage.play())
@@ -51,23 +38,6 @@ class StaffedGarage(Garage):
         super().__init__(site, night, {stay: Outcome() for stay in night.stays}, is_exact=is_exact)
         types = {each.name: each.type for each in msgspec.structs.fields(ChargerSettings)}
         self._more = {name: msgspec.convert(each, types[name]) for name, each in settings.items()}
-        self._file = site.folder / "staff.db"
-
-    async def sell(self):
-        pricing = msgspec.structs.replace(self._settings.pricing, time_zone="Etc/UTC")
-        settings = msgspec.structs.replace(
-            self._settings, journal=str(self._file), pricing=pricing, **self._more
-        )
-        host, journal = ChargerDeviceHost(settings), await SqlJournal.open(self._file)
-        try:
-            async with self.site.town.runtime(settings, "charger") as runtime:
-                shared = {name: getattr(runtime, name) for name in ("clock", "random", "log")}
-                async with host.open(EarlyPorts(runtime.key_pair, journal=journal, **shared)):
-                    self.sales_journal = runtime.journal
-                    self.seller = host.agent(replace(runtime, currency=EURO))
-                    await self.seller.run()
-        finally:
-            await journal.close()
 
     async def ask(self, verb="show", kind=SiteView):
         """Return the facts in the site's reply to a command."""

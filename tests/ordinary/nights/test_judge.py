@@ -6,7 +6,7 @@ import pytest
 
 from tests.ordinary.nights.bay import CableValue
 from tests.ordinary.nights.garage import Outcome
-from tests.ordinary.nights.judge import Accepted, failures, findings, outcome_of
+from tests.ordinary.nights.judge import Accepted, failures, fair_idle_h, findings, outcome_of
 from tests.ordinary.nights.plan import Night, Stay
 
 STAY = Stay(1, "member", 22, 25, 11, ready=24)
@@ -28,10 +28,15 @@ def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
         (outcome(kwh=9.9), ["short battery"]),
         (outcome(kwh=0.5, idle_h=0.25), ["no power"]),
         (outcome(idle_h=1.1), ["unfair fee"]),
+        (replace(outcome(), paid=outcome().paid + 0.03), ["wrong bill"]),
+        (replace(outcome(), billed_kwh=10.85), ["wrong account"]),
+        (replace(outcome(), billed_kwh=10.85, unsold_kwh=0.15), []),
+        (replace(outcome(), unsold_kwh=0.15), ["wrong account"]),
+        (replace(outcome(), unsold_kwh=1, given_kwh=1), ["needless waiver"]),
         (outcome(kwh=10.5, then_offered_a=0), ["unfair fee"]),
         (replace(outcome(), paid=outcome().paid + 0.06), ["wrong bill"]),
         (replace(outcome(), paid=outcome().paid - 0.06), ["wrong bill"]),
-        (replace(outcome(), billed_kwh=11.3), ["wrong bill"]),
+        (replace(outcome(), billed_kwh=11.3), ["wrong account", "wrong bill"]),
         (replace(outcome(idle_h=0), paid=11 * NIGHT.price(22)), ["missing fee"]),
         (replace(outcome(), alerts={"its meter shows nothing"}), ["false alert"]),
         (replace(outcome(), is_open=True), ["wrong bill"]),
@@ -41,6 +46,13 @@ def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
 )
 def test_checker_detects_injected_overload_undercharging_billing_and_alert_errors(planted, causes):
     assert [each.cause for each in failures(NIGHT, {STAY: planted})] == causes
+
+
+def test_checker_counts_no_idle_time_while_a_pausing_car_is_offered_nothing():
+    values = [(22, 0, 16, 16), (23, 5, 16, 0), (23.2, 5, 0, 0), (24, 5, 16, 16), (25, 11, 0, 0)]
+    assert fair_idle_h(NIGHT, replace(STAY, ready=0), [CableValue(*it) for it in values]) == (
+        pytest.approx(0.2)
+    )
 
 
 @pytest.mark.parametrize(("site_a", "is_accepted"), [(16, True), (32, False)])

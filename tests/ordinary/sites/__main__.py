@@ -18,7 +18,7 @@ from jinja2 import Environment
 from tests.ordinary.pins import plan_of
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.judge import Accepted, Failure, findings, outcome
-from tests.ordinary.sites.page_judge import marked_sales
+from tests.ordinary.sites.page_judge import sums
 from tests.ordinary.sites.plan import STATIONS, Device, Plan, generated_plan
 from tests.ordinary.sites.supply_judge import judged
 from tests.ordinary.sites.supply_plan import with_limits
@@ -77,7 +77,7 @@ def played_aloud(plan):
 
 
 def findings_in_child(plan, *, is_verbose):
-    """Return the findings, and the number of marked sales.
+    """Return the findings, and the sums of money.
 
     A child process plays, so that seeds share no state, and a busy loop ends.
     """
@@ -87,8 +87,8 @@ def findings_in_child(plan, *, is_verbose):
         with os.fdopen(reader) as pipe:
             text = pipe.read()
         os.waitpid(child, 0)
-        rows, marked = json.loads(text or '[[[false, "crash", 0, "a busy loop"]], 0]')
-        return [(Accepted if accepted else Failure)(*each) for accepted, *each in rows], marked
+        rows, euros = json.loads(text or '[[[false, "crash", 0, "a busy loop"]], {}]')
+        return [(Accepted if accepted else Failure)(*each) for accepted, *each in rows], euros
 
     signal.setitimer(signal.ITIMER_VIRTUAL, PROCESSOR_MAX_S)
     try:
@@ -96,12 +96,12 @@ def findings_in_child(plan, *, is_verbose):
             stack.enter_context(redirect_stdout(io.StringIO()))
             stack.enter_context(redirect_stderr(io.StringIO()))
             record = played_aloud(plan) if is_verbose else play(plan)
-            found, marked = judged(plan, record, findings), marked_sales(record)
+            found, euros = judged(plan, record, findings), sums(plan, record)
     except BaseException:  # noqa: BLE001 (the child must never return)
         found = [Failure("crash", 0, traceback.format_exc()[-3_000 if is_verbose else -300 :])]
-        marked = 0
+        euros = {}
     rows = [[isinstance(each, Accepted), *each] for each in found]
-    os.write(writer, json.dumps([rows, marked]).encode())
+    os.write(writer, json.dumps([rows, euros]).encode())
     os._exit(0)
 
 
@@ -131,14 +131,14 @@ def main():
     seeds = [*range(options.first_seed, options.first_seed + options.count), *options.more_seeds]
     if len(seeds) > 2:
         warm_up()
-    outcomes, causes, marked = Counter(), Counter(), 0
+    outcomes, causes, euros = Counter(), Counter(), Counter()
     for seed in seeds:
         plan = chosen_plan(seed, options)
         began_s = sum(os.times()[2:4])
         if options.verbose:
             say(plan)
-        found, own_marked = findings_in_child(plan, is_verbose=options.verbose)
-        marked += own_marked
+        found, own_euros = findings_in_child(plan, is_verbose=options.verbose)
+        euros.update(own_euros)
         outcomes[outcome(found)] += 1
         causes.update({each.cause for each in found})
 
@@ -154,7 +154,11 @@ def main():
     unnamed = outcomes.pop("wrong and empty", 0)
     outcomes["empty"] += unnamed
     counts = ", ".join(f"{outcomes[it]} {it}" for it in ("right", "accepted", "empty", "wrong"))
-    say(f"marked sales: {marked}; empty sites that the threat model does not accept: {unnamed}")
+    say(
+        f"given away after doubtful gaps: {euros['given']:.2f} €, beside a revenue of",
+        f"{euros['revenue']:.2f} €; of that, to cars that had stayed: {euros['stayed']:.2f} €",
+    )
+    say(f"empty sites that the threat model does not accept: {unnamed}")
     say(f"of {len(seeds)} sites: {counts}; to see one: {COMMAND} SEED 1 --verbose")
     return int(outcomes["wrong"] + unnamed > 0)
 

@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from tests.ordinary.sites.energy_judge import energy_faults, interruption_faults
-from tests.ordinary.sites.page_judge import may_end, page_faults
+from tests.ordinary.sites.page_judge import is_beyond_cap, may_end, page_faults
 from tests.ordinary.sites.plan import PRICE
 from tests.ordinary.sites.rows_judge import is_stuck, row_faults
 from tests.ordinary.sites.swaps import OUTAGES, accepted_swap
@@ -171,7 +171,8 @@ def _bills(plan, record):
     for stay, visit in record.visits.items():
         due = _got_wh(record, stay) * PRICE / 1_000
         is_too_much = max(visit.held, visit.paid) - due > ROUNDING
-        if is_too_much and (case := accepted_swap(plan, record, stay)):
+        case = "the next car takes more than the cap" * is_beyond_cap(visit)
+        if is_too_much and (case := case or accepted_swap(plan, record, stay)):
             if visit.paid - visit.refunded - due > ROUNDING:
                 yield Failure("no refund", stay.outlet, f"{visit.paid - due:.2f} €; {case}")
             else:

@@ -1,21 +1,23 @@
-"""Judges what the drivers' pages say: why a purchase has ended, and whether its sale is marked."""
+"""Judges what the drivers' pages say: why a purchase has ended, and what it has not billed."""
 
 import re
 
 from tests.ordinary.sites.plan import PRICE
 from tests.ordinary.sites.swaps import (
-    HIDING,
-    TRACELESS_WH,
-    has_lost_count,
+    NOTICED_S,
     hidden_s,
     is_hidden_swap,
+    is_replug,
+    may_be_doubtful,
     next_car_s,
 )
 
-LONG_GAP_S, NIGHT_S = 900, 12 * 3_600
-NOTICED_S = 150
-"""How long a site may take to notice that a trouble has begun, or has ended."""
+NIGHT_S = 12 * 3_600
 
+CAP_EUROS = 20 * PRICE
+"""The most that one payer is given after doubtful gaps."""
+
+WAIVER = re.compile(r"could not see your cable from .*?Not billed: \D?([\d.]*\d)")
 MARK = re.compile(r"could not see your cable from .*?Billed since: \D?([\d.]*\d)")
 
 OUTAGE = re.compile("out of order|does not work|does not answer|offline|interrupted")
@@ -40,7 +42,7 @@ def page_faults(plan, record):
         visit = record.visits[stay]
         if visit.has_paid and not _is_reason_true(plan, record, stay):
             yield "false reason", stay.outlet, visit.last_page if stay.leaves_s else visit.page
-        if fault := _mark_fault(plan, record, stay):
+        if fault := _waiver_fault(plan, record, stay):
             yield fault, stay.outlet, f"page: {visit.last_page}; staff: {visit.staff_text}"
 
 
@@ -60,26 +62,44 @@ def _is_reason_true(plan, record, stay):
     return all(is_true for words, is_true in claims.items() if words in page)
 
 
-def _mark_fault(plan, record, stay):
+def _waiver_fault(plan, record, stay):
+    """Only a doubtful gap gives energy away, and only what exceeds the cap is billed and marked."""
     visit = record.visits[stay]
-    mark = MARK.search(visit.last_page)
-    got_wh = record.traces[stay.outlet].between_wh(visit.plugged_s, visit.unplugged_s)
-    excess = visit.paid - got_wh * PRICE / 1_000
-    if mark is None:
-        is_long = hidden_s(plan, stay) > LONG_GAP_S + NOTICED_S
-        is_shown = got_wh >= TRACELESS_WH and has_lost_count(plan, record, stay)
-        is_due = (is_long or is_shown) and excess > 0.02 and is_hidden_swap(plan, record, stay)
-        return "missing mark" * is_due
-
-    # A paused station without limits may hide its cable for any time.
-    total_s = sum(each.for_s + NOTICED_S for each in plan.troubles_at(stay.outlet, *HIDING))
-    has_cause = plan.has(stay.outlet, "no limits") or has_lost_count(plan, record, stay)
-    if total_s < LONG_GAP_S and not has_cause:
+    given = given_away(visit)
+    if given and not may_be_doubtful(plan, record, stay):
+        return "needless waiver"
+    if given > CAP_EUROS + 0.01:
+        return "waiver above the cap"
+    if MARK.search(visit.last_page) is None:
+        return ""
+    if given < CAP_EUROS - 0.01:
         return "false mark"
-    if not excess - 0.02 <= float(mark[1]) <= visit.paid + 0.005:
-        return "wrong mark"
-    return "mark hidden from staff" * bool(float(mark[1]) and "unseen" not in visit.staff_text)
+    return "mark hidden from staff" * ("unseen" not in visit.staff_text)
 
 
-def marked_sales(record):
-    return sum(bool(MARK.search(each.last_page)) for each in record.visits.values())
+def given_away(visit):
+    """Return what a purchase's page calls not billed. [€]"""
+    waiver = WAIVER.search(visit.last_page)
+    return float(waiver[1]) if waiver else 0.0
+
+
+def is_beyond_cap(visit):
+    """Return whether a purchase has got all that one payer is given, and is marked."""
+    return given_away(visit) >= CAP_EUROS - 0.01 and bool(MARK.search(visit.last_page))
+
+
+def sums(plan, record):
+    """Return the revenue, what was given away, and how much of it to cars that had stayed. [€]"""
+    visits = record.visits.items()
+    swapped = [
+        stay for stay, _ in visits if is_replug(record, stay) or is_hidden_swap(plan, record, stay)
+    ]
+    return {
+        "revenue": sum(visit.paid - visit.refunded for _, visit in visits),
+        "given": sum(given_away(visit) for _, visit in visits),
+        "stayed": sum(given_away(visit) for stay, visit in visits if stay not in swapped),
+    }
+
+
+def waived_sales(record):
+    return sum(bool(WAIVER.search(each.last_page)) for each in record.visits.values())

@@ -114,6 +114,8 @@ class Stay(Brief):
     pays: bool = True
     stops_s: int = 0
     """When its driver taps Stop, and leaves the cable in."""
+    scans: bool = True
+    """Whether its driver opens the outlet's page."""
 
 
 @dataclass(repr=False)

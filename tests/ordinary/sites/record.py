@@ -55,6 +55,8 @@ class Row(NamedTuple):
 class Visit:
     plugged_s: float | None = None
     unplugged_s: float | None = None
+    tried_s: float | None = None
+    """When the outlet's page first answered its driver."""
     has_paid: bool = False
     """Whether the page has shown a running sale, and its driver has not stopped it."""
     had_transaction: bool = False

@@ -27,8 +27,7 @@ from tangleway.runtime.links import ask_agent_async
 from tangleway.settings import load
 from tangleway.wallet import encode_address
 from tests.harm_search.shortcuts import shortcuts
-from tests.ordinary.nights.garage import Garage
-from tests.ordinary.nights.staffed_garage import RARER
+from tests.ordinary.nights.garage import STAFF_RARER, Garage
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.plan import PRICE, Stay
 from tests.ordinary.sites.record import Record, Row, Visit
@@ -132,8 +131,10 @@ class Stage:
                 visit.plugged_s = story_s()
                 self.bays[stay.outlet].plug_in(stay)
 
-        if stay.plugs_first:
+        if stay.plugs_first or not stay.scans:
             plug_in()
+        if not stay.scans:
+            return
         try:
             await self._pay(stay)
             visit.has_paid = phone.button("Stop") is not None
@@ -148,6 +149,8 @@ class Stage:
     async def _pay(self, stay):
         person = self._people[stay]
         await person.scan(f"/at/{self.site.name}/{stay.outlet}")
+        visit = self.record.visits[stay]
+        visit.tried_s = story_s() if visit.tried_s is None else visit.tried_s
         if stay.pays and person.phone.button("charge for up to"):
             await person.pay(takes_s=5)
 
@@ -312,7 +315,7 @@ class Stage:
         for stay, visit in record.visits.items():
             visit.paid = await self._spent(stay)
             if visit.has_paid:
-                visit.last_page = (await self._people[stay].phone.open())[:500]
+                visit.last_page = (await self._people[stay].phone.open())[:700]
             await self._refund_excess(stay)
 
         for number, bay in self.bays.items():
@@ -357,7 +360,7 @@ class Stage:
         site, plan, enter = self.site, self.plan, self.site.stack.enter_context
         enter(shortcuts())
         enter(rarer(WATCH_S=2, CABLE_CHECK_INTERVAL_S=5, POLL_MAX_S=5))
-        for name, value in (RARER | ROUTINE).items():
+        for name, value in (STAFF_RARER | ROUTINE).items():
             enter(patch(name, value))
         enter(patch.object(KioskWatch, "run", self._remembering(KioskWatch.run)))
         enter(patch("charger_agent.staff.showing.EVENTS_SHOWN", 100_000))

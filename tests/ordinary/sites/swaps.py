@@ -1,4 +1,4 @@
-"""The changes of cars that the threat model accepts, because no site can see them."""
+"""The changes of cars that no site can see: which ones the threat model accepts, and which not."""
 
 REPLUG_S = 30
 WINDOW_S = 600
@@ -11,25 +11,17 @@ REPORTS_S = 10
 KNOWS_NO_CARS = {"own", "alfen", "heidelberg", "schneider_pro_ac"}
 REPORTS_UPTIME = {"goe", "everest"}
 """Only these show that an outage was no reboot, so that a fallen count proves another car."""
-LOSES_COUNT = {"openevse", "evcc"}
 OUTAGES = ("link down", "messages lost", "reboot", "site restart")
 HIDING = (*OUTAGES, "fault")
 
+LONG_GAP_S, UNWATCHED_S, TRIES_S = 900, 300, 600
+"""By guarantee 10, a gap is doubtful if it is longer than the first, if no try could be noticed for
+longer than the second, or if somebody tries the outlet within the third after it."""
+NOTICED_S = 150
+"""How long a site may take to notice that a trouble has begun, or has ended."""
+
 TRACELESS_WH = 20
 """A car that has taken less leaves no trace in a wallbox's registers."""
-
-
-def has_lost_count(plan, record, stay):
-    """Return whether a wallbox's count of a stay's energy has fallen during an outage."""
-    if plan.is_ocpp or plan.driver in {*KNOWS_NO_CARS, "everest"}:
-        return False
-    visit, trace = record.visits[stay], record.traces[stay.outlet]
-    forgets = plan.driver in LOSES_COUNT or plan.has(stay.outlet, "loses count")
-    has_rebooted = any(
-        each.at_s < visit.unplugged_s and trace.between_wh(visit.plugged_s, each.at_s) > 0
-        for each in plan.troubles_at(stay.outlet, "reboot")
-    )
-    return (forgets and has_rebooted) or is_hidden_swap(plan, record, stay)
 
 
 def accepted_swap(plan, record, stay):
@@ -38,15 +30,59 @@ def accepted_swap(plan, record, stay):
     if (came_s := next_car_s(record, stay)) is None:
         return None
 
+    if _has_next_driver_tried(record, stay) or _is_surely_long(plan, stay):
+        return None
+
     got_wh = record.traces[stay.outlet].between_wh(visit.plugged_s, visit.unplugged_s)
-    if got_wh < 1 and came_s <= stay.leaves_s + REPLUG_S:
-        return "another car within 30 s, after a car that got no energy"
+    if is_replug(record, stay):
+        return "another car within 30 s, after a car that got no energy, and its driver never tries"
     if is_hidden_swap(plan, record, stay):
-        return "cars change places while the cable is hidden"
+        return "cars change places in a short gap, and the second driver never tries to pay"
     was_never_seen = _covers(plan.troubles_at(stay.outlet, *HIDING), visit.plugged_s, stay.leaves_s)
     if was_never_seen and got_wh < 1 and came_s <= stay.comes_s + PAYS_S + WINDOW_S:
         return "a visitor pays, and leaves before the site can see a cable"
     return None
+
+
+def is_replug(record, stay):
+    """Return whether the next car came so soon that it looks like a second try with the cable."""
+    visit, came_s = record.visits[stay], next_car_s(record, stay)
+    got_wh = record.traces[stay.outlet].between_wh(visit.plugged_s, visit.unplugged_s)
+    return came_s is not None and got_wh < 1 and came_s <= stay.leaves_s + REPLUG_S
+
+
+def _has_next_driver_tried(record, stay):
+    came_s = next_car_s(record, stay)
+    return any(
+        other.outlet == stay.outlet and it.plugged_s == came_s and it.tried_s is not None
+        for other, it in record.visits.items()
+    )
+
+
+def _is_surely_long(plan, stay):
+    unwatched = ("site restart", *(OUTAGES if plan.is_ocpp else ()))
+    return any(
+        each.for_s > (UNWATCHED_S if each.kind in unwatched else LONG_GAP_S) + NOTICED_S
+        for each in plan.troubles_at(stay.outlet, *HIDING)
+        if each.at_s <= stay.leaves_s <= each.ends_s
+    )
+
+
+def may_be_doubtful(plan, record, stay):
+    """Return whether guarantee 10 can call a gap in a stay's purchase doubtful."""
+    troubles = plan.troubles_at(stay.outlet, *HIDING)
+    tries_s = [
+        it.tried_s
+        for other, it in record.visits.items()
+        if other.outlet == stay.outlet and other is not stay and it.tried_s is not None
+    ]
+    is_tried = any(
+        each.at_s - NOTICED_S <= at_s <= each.ends_s + NOTICED_S + TRIES_S
+        for each in troubles
+        for at_s in tries_s
+    )
+    is_long = sum(each.for_s + NOTICED_S / 2 for each in troubles) > UNWATCHED_S
+    return is_tried or is_long or is_replug(record, stay)
 
 
 def next_car_s(record, stay):
