@@ -6,6 +6,8 @@ If the tariff has an idle fee, that time is paid in one of two ways:
 - Before that, the *standstill* of a car that has got energy becomes a debt, unless its buyer has
   agreed to have it on the bill.
 
+A standstill counts only while the car is full, or is offered power.
+
 After the sale, `BetweenBills` counts the fee.
 """
 
@@ -75,6 +77,8 @@ class IdleFee:
         if visit.meter.is_dead:
             visit.obstacle = METER_STOPPED
             return
+        if not self.power.is_idle_by_choice(visit):  # This time becomes no debt.
+            visit.blocking_s = int(visit.meter.no_power_s)
         is_due = visit.is_on and not status.is_start_delayed
         fault = visit.meter.no_power_fault(is_enabled=status.enabled) if is_due else ""
         if not fault:

@@ -53,3 +53,25 @@ def test_idle_time_begins_when_the_car_stops_although_no_meter_value_shows_that(
     outcome = play(night)[stay]
     idle_h = fair_idle_h(night, stay, outcome.cable)
     assert idle_h - 0.1 < outcome.billed_idle_h <= idle_h + 10 / 3600
+
+
+@pytest.mark.heavy
+def test_car_that_has_paused_pays_no_fee_while_others_have_its_share():
+    pauses = ((9.5, 6, 20), (7, 8, 20), (9.9, 8, 200), (6, 6, 200))
+    stays = [
+        Stay(
+            index + 1,
+            "member",
+            10 + index / 60,
+            11.7,
+            40,
+            minimum_kwh=0,
+            rests=(0.5 + index / 5, minutes),
+            least_a=least_a,
+            wakes_s=wakes_s,
+        )
+        for index, (minutes, least_a, wakes_s) in enumerate(pauses)
+    ]
+    night = Night([*stays, Stay(5, "member", 10, 11.7, 40, minimum_kwh=0)], fee=0.5, site_a=32)
+    outcomes = play(night)
+    assert all(outcomes[each].billed_idle_h * 60 <= each.rests[1] + 1 for each in stays)

@@ -269,3 +269,19 @@ async def test_car_swapped_in_during_downtime_counts_as_newly_plugged_in(
         await bench.restart(off_s=20)
         await bench.wait(2)
         assert (bench.backend.seen_car(bench.ask("kiosk").terms).plugged_in_s <= 2) is is_other_car
+
+
+async def test_standstill_becomes_no_debt_while_the_site_offers_the_car_no_power() -> None:
+    async with Bench(has_blocking_fee=True) as bench:
+        bench.device.plug_in()
+        sale = await bench.start()
+        await bench.wait(30, sale)
+        bench.device.is_full = True  # It stops at once, as a car does that only pauses.
+        await bench.wait(UNPLUG_S + 100, sale)
+        offered_debt = bench.debt
+        assert offered_debt > 0
+
+        bench.backend.site.capacity_w = 0
+        bench.backend.power.share()
+        await bench.wait(300, sale)
+        assert bench.debt == pytest.approx(offered_debt, abs=30)
