@@ -110,8 +110,7 @@ class PhaseWatch:
         rated_kw = kw_text(self._rated_w)
         if self._first_phases == 1 and self.measured == THREE_PHASES:
             return PHASES_WRONG(rated_kw=rated_kw, drawn_kw=kw_text(self._drawn_w))
-        is_unmeasured = self._is_assumed and metered_phases_of(self._driver)
-        if is_unmeasured and self._first_phases == THREE_PHASES:
-            return PHASES_UNMEASURED(rated_kw=rated_kw)
+        if getattr(self._driver, "has_unknown_car_phases", False):
+            return PHASES_UNMEASURED(phases=self._first_phases)
         fits_both = fits_three_phases(self._rated_w, voltage_v=voltage_of(self._driver))
         return PHASES_UNKNOWN(rated_kw=rated_kw) if self._is_assumed and fits_both else None

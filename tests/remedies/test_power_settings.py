@@ -160,18 +160,18 @@ def test_wallbox_that_counted_as_one_phase_gives_its_whole_rating_once_it_has_th
 
 
 @pytest.mark.cures("phases-unmeasured")
-def test_openevse_bills_all_three_phases_once_its_options_name_them():
+def test_openevse_bills_all_three_phases_once_its_options_say_that_all_cars_use_them():
     async def steps(site):
         first = await site.arrive()
         first.may_pay_less = True
-        assert "phases = 3" in await site.until_alert("phases-unmeasured")
+        assert "cars_use_all_phases = true" in await site.until_alert("phases-unmeasured")
         await wait(5 * MINUTE)
 
-        await site.restart_with(with_outlet(options={"phases": 3}))
+        await site.restart_with(with_outlet(options={"cars_use_all_phases": True}))
         assert (site.power_w(), await site.alerts()) == (FULL_W, {})
         await site.leave(first)
         await site.arrive()  # The judge compares this bill with the cable.
         await wait(2 * MINUTE)
         assert (site.power_w(), await site.alerts()) == (FULL_W, {})
 
-    play(steps, "openevse", mistake=with_outlet(without="phases"))
+    play(steps, "openevse", mistake=with_outlet(without="cars_use_all_phases"))

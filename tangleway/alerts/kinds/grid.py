@@ -86,14 +86,17 @@ PHASES_UNMEASURED = AlertKind(
     code="phases-unmeasured",
     severity=Severity.SOON,
     sales=Sales.GO_ON,
-    cause="its {rated_kw} kW count as three phases, but it measures and bills only one",
-    remedy="set phases = 1 or phases = 3 in the outlet's options, and restart the site",
+    cause="it has {phases} phases, but measures and bills only one",
+    remedy="set cars_use_all_phases = true or false in the outlet's options, and restart the site",
     meaning=(
-        "An OpenEVSE measures one phase, and the settings do not name how many it has. Its limits"
-        " are divided among three, which protects the fuse. So an outlet with three phases bills a"
-        " third of its energy, and an outlet with one gives a third of its power."
+        "An OpenEVSE measures one phase, and cannot tell whether a car uses the others. So a car on"
+        " three phases pays for a third of its energy. Limits count all wired phases."
     ),
-    steps="Set `phases` in the outlet's `options`, and restart the site.",
+    steps=(
+        "If every car there charges on all phases, set `cars_use_all_phases = true`: a single-phase"
+        " car would then pay three times its energy. Otherwise set it to `false`. If only one phase"
+        " is wired, set `phases = 1` instead. Then restart the site."
+    ),
 )
 
 PHASES_WRONG = AlertKind(

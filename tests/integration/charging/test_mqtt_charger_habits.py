@@ -81,14 +81,20 @@ async def test_openevse_resumes_when_an_expired_limit_is_renewed(firmware: str, 
 
 @pytest.mark.parametrize("is_threephase", ["true", "false"])
 @pytest.mark.parametrize("counts", ["1", "3"])
-async def test_openevse_bills_all_three_phases_although_it_measures_one(
+async def test_openevse_bills_all_three_phases_if_all_cars_use_them(
     is_threephase: str, counts: str, url: str
 ) -> None:
     """That holds for each setting of gateway and controller."""
     fake_options = {"phases": "3", "is_threephase": is_threephase, "counts": counts}
     test = f"phases {is_threephase} {counts}"
     rig = new_rig(
-        "openevse", url, test, power_w_max=THREE_PHASES_W, fake_options=fake_options, phases=3
+        "openevse",
+        url,
+        test,
+        power_w_max=THREE_PHASES_W,
+        fake_options=fake_options,
+        phases=3,
+        cars_use_all_phases=True,
     )
     async with on_bench(rig):
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=LIFE_S)

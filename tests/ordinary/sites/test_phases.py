@@ -12,7 +12,7 @@ from tests.ordinary.sites.one_driver import play
 from tests.ordinary.sites.plan import PRICE, Device, Plan, Stay
 from tests.ordinary.sites.stage import Stage
 from tests.ordinary.sites.stations import Connector, StationBay, Troubled
-from tests.ordinary.sites.wallboxes import WALLBOXES
+from tests.ordinary.sites.wallboxes import WALLBOXES, OpenEvseBay
 from tests.support.drivers.setups import fake_setup
 from tests.support.processes.servers import free_port
 from tests.support.shares import slow_after
@@ -318,7 +318,10 @@ def test_openevse_of_11_kw_without_the_key_keeps_the_fuse_and_bills_one_phase(
             assert site_a - 1 < sum(amperes) <= site_a
         await wait(300)  # By then, its register has been compared with its power.
         view = await stage._show()
-        assert (view.warnings, {ASKS in each.text for each in view.alerts}) == ((), {True})
+        assert (view.warnings, {"cars_use_all_phases" in each.text for each in view.alerts}) == (
+            (),
+            {True},
+        )
 
         stage.bay.unplug()
         await wait(60)
@@ -326,6 +329,28 @@ def test_openevse_of_11_kw_without_the_key_keeps_the_fuse_and_bills_one_phase(
         assert billed_wh == pytest.approx(stage.bay.cable.energy_wh / 3, abs=15)
 
     play(steps, "openevse", plan=plan)
+
+
+@pytest.mark.parametrize("option", slow_after(1, [None, False]))
+def test_openevse_with_three_wired_phases_bills_only_the_measured_one(option, monkeypatch):
+    def bay(*arguments):
+        made = OpenEvseBay(*arguments)
+        made.options["cars_use_all_phases"] = option
+        return made
+
+    monkeypatch.setitem(WALLBOXES, "openevse", bay)
+
+    async def steps(stage):
+        await stage.start_charge()
+        await wait(300)
+        assert stage.power_w == 11_040
+        assert ("cars_use_all_phases" in await stage.alerts()) == (option is None)
+        stage.bay.unplug()
+        await wait(60)
+        billed_wh = await stage._spent(next(iter(stage._people))) * 1_000 / PRICE
+        assert billed_wh == pytest.approx(stage.bay.cable.energy_wh / 3, abs=15)
+
+    play(steps, "openevse")
 
 
 def test_openevse_of_11_kw_without_the_key_stops_as_soon_as_with_it_if_the_site_fails():

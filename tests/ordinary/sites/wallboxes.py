@@ -89,6 +89,9 @@ class OwnDriver(SimpleCharger):
         meter = self._bay().meter
         values = {"power_w": meter.power_w, "energy_wh": int(meter.energy_wh)}
         values["power_w"] *= "no power values" not in self._bay().device.habits
+        values["car_wh"] = (
+            int(meter.session_wh) if "counts cars" in self._bay().device.habits else None
+        )
         return ChargerReading(has_car=meter.is_plugged, fault=meter.fault, **values)
 
     async def set_current(self, amperes):
@@ -290,6 +293,7 @@ class OpenEvseBay(MqttBay):
         name = f"openevse-000{number}"
         self.start(FakeOpenEvse, name, phases=str(plan.phases))
         self.options = {"broker": mqtt_site.URL, "base_topic": name}
+        self.options |= {"cars_use_all_phases": True} if plan.names_phases else {}
 
     def end(self, trouble):
         if trouble.code == "ground fault":  # Only the controller itself resets that trip.
