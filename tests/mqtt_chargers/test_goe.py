@@ -237,6 +237,25 @@ def test_switching_to_eco_mode_in_the_app_does_not_stall_a_running_sale():
     play("goe", change, habit=Eco).check(risk_wh=15)
 
 
+@pytest.mark.parametrize(("outage_s", "limit_s"), [(8, 900), (90, 30)])
+def test_stop_in_the_app_during_an_outage_is_not_overwritten(outage_s, limit_s):
+    """In the longer outage, the site itself pauses the charge."""
+    stopped_wh = []
+
+    async def stop_in_outage(bench):
+        await plug_in(bench)
+        await bench.flowed(50)
+        bench.broker.stop()
+        await bench.clock.sleep(4)
+        await bench.do("app off")
+        stopped_wh.append(bench.delivered_wh)
+        await bench.clock.sleep(outage_s - 4)
+        bench.broker.start()
+
+    bench = play("goe", stop_in_outage, wanted_wh=1_500, slice_wh=1_000, limit_s=limit_s)
+    assert bench.delivered_wh == pytest.approx(stopped_wh[0], abs=1)
+
+
 def test_switching_off_in_the_app_ends_and_settles_the_sale():
     """The site switches by the same key, so it leaves that key alone while a car charges."""
     states = []
