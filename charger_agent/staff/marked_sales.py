@@ -1,4 +1,4 @@
-"""Stores the sales that went on after a long gap, so that staff can refund what followed it."""
+"""Stores the sales that were billed after a doubtful gap, so that staff can refund that."""
 
 from typing import NamedTuple, Self
 
@@ -39,15 +39,22 @@ class SaleMark(NamedTuple):
 
     @classmethod
     def of(cls, gap: CableGap, *, energy_wh: int, cost: int) -> Self:
-        """Return the mark of a sale with these totals."""
-        since = max(0, energy_wh - gap.energy_wh), max(0, cost - gap.cost)
+        """Return the mark of a sale with this energy, and this cost without what is waived."""
+        since = max(0, energy_wh - gap.energy_wh - gap.waived_wh), max(0, cost - gap.cost)
         return cls(gap.from_us, gap.until_us, *since)
 
-    @property
-    def text(self) -> str:
-        span = compact_duration((self.until_us - self.from_us) / US_PER_S)
-        billed = f"{kwh_text(self.energy_wh)} kWh, {format_sum(self.cost)}"
-        return f"cable unseen for {span}, billed since: {billed}"
+
+def gap_text(gap: CableGap | None, *, energy_wh: int, cost: int) -> str:
+    """Return what a sale has given away and billed since a doubtful gap; empty without one."""
+    if gap is None or not gap.is_doubtful:
+        return ""
+    parts = [f"cable unseen for {compact_duration((gap.until_us - gap.from_us) / US_PER_S)}"]
+    if gap.is_waiving or gap.waived_wh:
+        parts.append(f"not billed: {kwh_text(gap.waived_wh)} kWh, {format_sum(gap.waived)}")
+    if gap.is_marked:
+        mark = SaleMark.of(gap, energy_wh=energy_wh, cost=cost)
+        parts.append(f"billed since: {kwh_text(mark.energy_wh)} kWh, {format_sum(mark.cost)}")
+    return ", ".join(parts)
 
 
 def save_marks(file: Connection, marks: dict[str, SaleMark]) -> None:

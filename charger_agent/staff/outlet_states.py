@@ -4,7 +4,7 @@ import datetime as dt
 
 from charger_agent.drivers import session_token
 from charger_agent.site import Outlet
-from charger_agent.staff.marked_sales import SaleMark
+from charger_agent.staff.marked_sales import gap_text
 from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.visit import ChargingVisit, Stage
@@ -120,23 +120,22 @@ def _view(
         starts_at_us=planner.waits_until_us(visit) if visit else 0,
         ready_by_us=visit.agreed.ready_by_us if visit else 0,
         expected_wh=planner.expected_wh(visit) if visit else 0,
-        mark=_mark_text(sale) if sale else "",
+        mark=_gap_text(sale) if sale else "",
     )
 
 
-def _mark_text(sale: DialogueState) -> str:
-    if sale.gap is None:
-        return ""
-    return SaleMark.of(sale.gap, energy_wh=delivered_wh(sale), cost=cost_so_far(sale)).text
+def _gap_text(sale: DialogueState) -> str:
+    return gap_text(sale.gap, energy_wh=delivered_wh(sale), cost=cost_so_far(sale))
 
 
 def cost_so_far(sale: DialogueState) -> int:
     """Return what a running sale costs by its latest reading, without an advance. [base units]"""
     if sale.terms is None or sale.first is None or sale.latest is None:
         return 0
-    if sale.delivered > sale.bill.total:
-        return sale.delivered
-    return running_cost(sale.terms, sale.bill, unbilled=sale.latest.since(sale.first))
+    cost = sale.delivered
+    if cost <= sale.bill.total:
+        cost = running_cost(sale.terms, sale.bill, unbilled=sale.latest.since(sale.first))
+    return sale.gap.payable(cost) if sale.gap else cost
 
 
 def delivered_wh(sale: DialogueState) -> int:

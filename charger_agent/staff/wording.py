@@ -29,6 +29,9 @@ def event_words(event: SiteEvent) -> tuple[str, str]:
             number = event.receipt[:RECEIPT_NUMBER_DIGITS]
             sums = f"{kwh_text(event.energy_wh)} kWh, {format_sum(event.cost)}"
             return "sale", f"{number}, {sums}, {event.who}: {text}".removesuffix(": ")
+        case SiteEventKind.UNSOLD if event.receipt:
+            number = event.receipt[:RECEIPT_NUMBER_DIGITS]
+            return "unsold", f"{kwh_text(event.energy_wh)} kWh of {number}, {event.who}: {text}"
         case SiteEventKind.UNSOLD:
             transaction = f", transaction {event.code}" if event.code else ""
             return "unsold", f"{kwh_text(event.energy_wh)} kWh without a sale{transaction}"

@@ -90,6 +90,14 @@ class ReducingPayments(Payments, Protocol):
 
 
 @runtime_checkable
+class RaisingPayments(ReducingPayments, Protocol):
+    """A payment service that can reserve again what `reduce` has returned."""
+
+    async def raise_to(self, sale: str, amount: int) -> int:
+        """Reserve up to an amount for a sale, and return what it has now. [base units]"""
+
+
+@runtime_checkable
 class MovingPayments(Payments, Protocol):
     """A payment service that can move reserved money to another sale of the same payer."""
 

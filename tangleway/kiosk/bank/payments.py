@@ -199,6 +199,12 @@ class BankPayments:
         """See `ReducingPayments`. A bank releases money only once, together with the capture."""
         await self._cards.reduce(sale, amount)
 
+    async def raise_to(self, sale: str, amount: int) -> int:
+        """See `RaisingPayments`. An open authorisation still has its whole amount."""
+        if (payment := await self.records.get(sale)) is None:
+            return await self._cards.raise_to(sale, amount)
+        return _reserved(payment, amount) if _is_open(payment) else 0
+
     async def move(self, earlier: str, sale: str, *, keep: int, amount: int) -> int:
         """See `MovingPayments`. An authorisation moves as a whole, and only if nothing is kept."""
         async with self._lock(earlier), self._lock(sale):

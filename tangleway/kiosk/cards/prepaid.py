@@ -163,6 +163,18 @@ class PrepaidCards:
                 change.set(RESERVATION_NOTE + sale, replace(before, amount=amount))
                 await self._give_back(change, before.card, before.amount - amount)
 
+    async def raise_to(self, sale: str, amount: int) -> int:
+        """See `RaisingPayments`."""
+        async with self._changing() as change:
+            before = await self._reservations.get(sale)
+            if before is None or before.fate is not Fate.OPEN:
+                return 0
+            added = min(await self.balance(before.card) or 0, max(0, amount - before.amount))
+            balance = await self._balances.get(before.card) or 0
+            change.set(RESERVATION_NOTE + sale, replace(before, amount=before.amount + added))
+            change.set(BALANCE_NOTE + before.card, balance - added)
+            return before.amount + added
+
     async def move(self, earlier: str, sale: str, *, keep: int, amount: int) -> int:
         """See `MovingPayments`."""
         async with self._changing() as change:

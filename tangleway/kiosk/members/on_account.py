@@ -156,6 +156,16 @@ class OnAccountPayments:
         elif amount < charge.reserved:
             await self._charges.change(sale, reserved=amount)
 
+    async def raise_to(self, sale: str, amount: int) -> int:
+        """See `RaisingPayments`."""
+        async with self._reserving:
+            if (charge := await self._charge(sale)) is None:
+                return await self._others.raise_to(sale, amount)
+            left = await self.balance(MEMBER_PAYER + charge.member) or 0
+            reserved = charge.reserved + min(left, max(0, amount - charge.reserved))
+            await self._charges.change(sale, reserved=reserved)
+            return reserved
+
     async def capture(self, sale: str, amount: int) -> None:
         """See `Payments`."""
         if not await self._close(sale, cost=amount):

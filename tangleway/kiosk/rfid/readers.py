@@ -80,6 +80,7 @@ class CardReaders:
         presented = presented.on_kiosk_clock(self._kiosk.now_us())
         id_hash = await self._ids.find(presented.token)
         self._record_reading(presented, id_hash)
+        await self._record_visitor(presented, id_hash)
         requests = self._link_requests(presented)
         self._ids.requests.record_id(requests, id_hash, is_car=presented.is_car)
         try:
@@ -116,6 +117,19 @@ class CardReaders:
         self._readings = {
             key: each for key, each in self._readings.items() if now_us < each.at_us + RECENT_US
         }
+
+    async def _record_visitor(self, presented: PresentedId, id_hash: str) -> None:
+        """Tell the charges at a station who is there, unless the id is for another cable."""
+        payers = await self._ids.allowances(id_hash)
+        # After a reboot, a station may start with the earlier badge for whichever car is there.
+        may_be_repeated = presented.has_started and not presented.is_car
+        for place in presented.station:
+            sales = self._kiosk.sales_at(presented.seller, place)
+            is_payers = any(each.payer in payers for each in sales)
+            if set(presented.outlets) <= {place} and not (is_payers and may_be_repeated):
+                await self._kiosk.record_visitor(
+                    presented.seller, place, at_us=presented.read_us, payers=payers
+                )
 
     def _link_requests(self, presented: PresentedId) -> list[LinkRequest]:
         """Return the requests of the visitors who may have shown an id."""

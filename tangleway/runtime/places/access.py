@@ -500,8 +500,6 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """For an outlet: the number of its plug-in if a gap has moved `since_us`; otherwise 0."""
     gap_us: tuple[int, int] | None = None
     """For an outlet: from when to when cars may have changed unseen. [µs since 1970]"""
-    count_fell_us: int = 0
-    """For an outlet: when an outage last reset the count of its car's energy. [µs since 1970]"""
     payer: str = msgspec.field(default="", name="buyer")
     """The account that has last paid for the car, hexadecimal; empty if nobody has."""
     claimed_until_us: int | None = None
@@ -526,6 +524,8 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """How long the buyers of ended sales have paused the car's power in all. [real s]"""
     is_paused_by_site: bool = False
     """Whether the site has paused the car while it charged, and it has taken no power since."""
+    measured_w: int = 0
+    """The power that the car has shown before it began to wait for cheaper hours. [W]"""
 
     @property
     def main_payer(self) -> str:

@@ -69,7 +69,11 @@ class DeliveryState(NamedTuple):
     plug_in: int = 0
     """The plug-in that a charge is bound to, or 0; see `Propose.plug_in`."""
     gap_us: tuple[int, int] | None = None
-    """The start and the end of the gap that marks a charge; see `CableGap`. [µs since 1970]"""
+    """The start and the end of a charge's latest gap; see `CableGap`. [µs since 1970]"""
+    is_gap_doubtful: bool = False
+    """Whether that gap is doubtful unless the buyer proves its car."""
+    tried_us: int = 0
+    """When the seller itself has last seen another driver try the outlet. [µs since 1970]"""
 
 
 class BaseSeller(ABC):
@@ -206,6 +210,10 @@ class BaseSeller(ABC):
     async def much_came(self, terms: Terms) -> None:
         """Wait until so much was delivered that it is worthwhile to read the meter early."""
         await asyncio.Event().wait()
+
+    def waivable_wh(self, memory: DialogueState) -> int:
+        """Return the most energy that a charge may give away after a doubtful gap."""
+        return 0
 
     def register_notes(self, terms: Terms) -> dict[str, bytes]:
         """Return journal entries about a meter that counts on while the agent is off."""

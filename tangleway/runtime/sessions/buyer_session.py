@@ -67,7 +67,7 @@ from tangleway.negotiation import (
     is_credit_note,
     unseal,
 )
-from tangleway.negotiation.messages import ReasonDetail, attach_ticket, detach_ticket
+from tangleway.negotiation.messages import CarEvidence, ReasonDetail, attach_ticket, detach_ticket
 from tangleway.runtime.clock import physics_s
 from tangleway.runtime.errors import (
     ConnectionClosedError,
@@ -237,6 +237,10 @@ class BuyerSession(Session):
         From then on, the site may pause the charge to wait for lower prices.
         """
         self._dialogue.memory.is_cable_proved = True
+
+    def set_witness(self, witness: Callable[[], CarEvidence]) -> None:
+        """Set the function that says what is known about the car after a gap in a charge."""
+        self._dialogue.witness = witness
 
     def expect(self, charge_s: int) -> None:
         """Set the time that the car's battery needs for the agreed charge. [simulated s]"""

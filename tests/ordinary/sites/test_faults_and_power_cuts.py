@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tests.ordinary.sites.one_driver import play
-from tests.ordinary.sites.page_judge import MARK, NIGHT_S
+from tests.ordinary.sites.page_judge import NIGHT_S, WAIVER
 from tests.ordinary.sites.plan import PRICE
 from tests.support.shares import slow_after
 from tests.visits.virtual_time import wait
@@ -15,23 +15,23 @@ pytestmark = pytest.mark.heavy
 FORGETS = ("loses count",)
 
 DEVICES = {
-    # The driver, its habits, a ground fault as it names one, and whether it loses the car's count.
-    "OpenEVSE": ("openevse", (), "ground fault", True),
-    "EVerest, MQTT": ("everest", (), "ac_rcd/DC", False),
-    "EVerest, OCPP 2": ("ocpp201", ("everest", "refuses after boot"), "ac_rcd/DC", False),
-    "KEBA that forgets": ("keba", FORGETS, "", True),
-    "evcc": ("evcc", (), "", True),
-    "EVerest, OCPP 1.6": ("ocpp16", ("everest",), "GroundFailure", False),
-    "OCPP 1.6": ("ocpp16", (), "GroundFailure", False),
-    "OCPP 2": ("ocpp201", (), "GroundFailure", False),
-    "go-e": ("goe", (), "ground failure", False),
-    "own driver": ("own", (), "ground failure", False),
-    "Alfen": ("alfen", (), "", False),
-    "KEBA": ("keba", (), "", False),
-    "Bender": ("bender", (), "", False),
-    "Bender that forgets": ("bender", FORGETS, "", True),
-    "Vestel": ("vestel", (), "", False),
-    "Vestel that forgets": ("vestel", FORGETS, "", True),
+    # The driver, its habits, and a ground fault as it names one.
+    "OpenEVSE": ("openevse", (), "ground fault"),
+    "EVerest, MQTT": ("everest", (), "ac_rcd/DC"),
+    "EVerest, OCPP 2": ("ocpp201", ("everest", "refuses after boot"), "ac_rcd/DC"),
+    "KEBA that forgets": ("keba", FORGETS, ""),
+    "evcc": ("evcc", (), ""),
+    "EVerest, OCPP 1.6": ("ocpp16", ("everest",), "GroundFailure"),
+    "OCPP 1.6": ("ocpp16", (), "GroundFailure"),
+    "OCPP 2": ("ocpp201", (), "GroundFailure"),
+    "go-e": ("goe", (), "ground failure"),
+    "own driver": ("own", (), "ground failure"),
+    "Alfen": ("alfen", (), ""),
+    "KEBA": ("keba", (), ""),
+    "Bender": ("bender", (), ""),
+    "Bender that forgets": ("bender", FORGETS, ""),
+    "Vestel": ("vestel", (), ""),
+    "Vestel that forgets": ("vestel", FORGETS, ""),
 }
 
 SETTLES_S = 30
@@ -54,21 +54,20 @@ async def cut_building(stage, for_s):
 
 @pytest.mark.parametrize("name", slow_after(5, DEVICES))
 def test_paid_charge_resumes_after_faults_and_power_cuts_until_a_second_ground_fault(name):
-    driver, habits, ground_fault, loses_count = DEVICES[name]
+    driver, habits, ground_fault = DEVICES[name]
 
     async def steps(stage):
         await stage.start_charge()
         await wait(60)
         await stage.trouble("fault", 8, code=ground_fault)
         assert await stage.charges(TRIP_S + 60), "after a fault"
-        assert not MARK.search(await stage.page())
 
         await stage.trouble("reboot", 40)
         await wait(SETTLES_S)
         assert await stage.charges(120), "after the device's power cut"
-        assert bool(MARK.search(await stage.page())) == loses_count
         await cut_building(stage, 40)
         assert await stage.charges(120), "after the building's power cut"
+        assert not WAIVER.search(await stage.page())
 
         await stage.trouble("fault", 8, code=ground_fault)
         assert await stage.charges(TRIP_S + 60) == (not ground_fault)
@@ -84,13 +83,15 @@ def test_paid_charge_resumes_after_faults_and_power_cuts_until_a_second_ground_f
 
 
 @pytest.mark.parametrize("name", slow_after(1, ["OpenEVSE", "KEBA that forgets", "evcc"]))
-def test_sale_is_flagged_if_the_session_energy_counter_falls_while_the_site_is_off(name):
+def test_energy_counter_that_falls_while_the_site_is_off_proves_no_car(name):
     async def steps(stage):
         await stage.start_charge()
         await wait(60)
         await cut_building(stage, 20)
         assert await stage.charges(120)
-        assert MARK.search(await stage.page())
+        await (await stage.new_person()).scan(f"/at/{stage.site.name}/1")
+        await wait(30)
+        assert WAIVER.search(await stage.page())
 
     driver, habits, *_ = DEVICES[name]
     play(steps, driver, habits=habits)

@@ -14,6 +14,8 @@ STAYS, LEAVES = Stay(1, 0), Stay(2, 0, leaves_s=300)
 PLAN = Plan("ocpp16", 16, 20, {1: Device(), 2: Device()}, [STAYS, LEAVES])
 STOPS = ((0, 10), (200, 0))
 MARK = "The site could not see your cable from 1:00 to 2:00. Billed since: %s € for 1 kWh."
+WAIVER = "The site could not see your cable from 1:00 to 2:00. Not billed: %s € for 20 kWh."
+CAPPED = WAIVER + " Billed since: 0.40 € for 1 kWh."
 
 
 def observed(amperes=((0, 10), (1_200, 10))):
@@ -155,21 +157,35 @@ def test_checker_accepts_a_car_swap_only_if_it_was_undetectable_and_is_refunded(
     assert outcome(findings(replace(plan, troubles=[trouble]), record)) == expected
 
 
+def test_checker_accepts_no_bill_for_the_next_car_if_its_driver_has_tried_to_pay():
+    record, plan = swapped(out_s=60, got_a=10, refunded=0.4)
+    record.visits[plan.stays[-1]].tried_s = 360
+    found = causes(record, Trouble("fault", 2, 290, 100), stays=plan.stays, site_a=32)
+    assert found == ["bill too high"]
+
+
 @pytest.mark.parametrize(
     ("page", "staff_text", "found"),
     [
-        (MARK % "0.40", "cable unseen", []),
-        ("", "cable unseen", ["missing mark"]),
-        (MARK % "0.20", "cable unseen", ["wrong mark"]),
-        (MARK % "0.40", "", ["mark hidden from staff"]),
+        (CAPPED % "8.00", "cable unseen", []),
+        ("", "cable unseen", ["bill too high"]),
+        (CAPPED % "4.00", "cable unseen", ["bill too high", "false mark"]),
+        (CAPPED % "8.50", "cable unseen", ["waiver above the cap"]),
+        (CAPPED % "8.00", "", ["mark hidden from staff"]),
     ],
 )
-def test_checker_requires_a_sale_to_be_flagged_if_cars_swap_during_a_long_outage(
+def test_checker_accepts_a_bill_after_a_long_gap_only_beyond_the_cap_and_with_a_mark(
     page, staff_text, found
 ):
     record, plan = swapped(out_s=60, got_a=10, refunded=0.4)
     record.visits[LEAVES].last_page, record.visits[LEAVES].staff_text = page, staff_text
     assert causes(record, Trouble("fault", 2, 290, 1_200), stays=plan.stays, site_a=32) == found
+
+
+def test_checker_reports_energy_that_is_given_away_after_a_short_gap():
+    record = observed()
+    record.visits[STAYS].last_page = WAIVER % "0.40"
+    assert causes(record, Trouble("reboot", 1, 100, 60)) == ["needless waiver"]
 
 
 @pytest.mark.parametrize(

@@ -5,14 +5,12 @@ import re
 import pytest
 
 from charger_agent.staff.wording import why_text
-from tangleway.accounting.sales_files import SalesFiles
-from tangleway.accounting.sales_list import SalesList
 from tests.ordinary.sites.energy_judge import METER_STEP_WH
 from tests.ordinary.sites.judge import findings, outcome
 from tests.ordinary.sites.one_driver import play
-from tests.ordinary.sites.page_judge import MARK, marked_sales
+from tests.ordinary.sites.page_judge import WAIVER
 from tests.ordinary.sites.plan import PRICE, Stay, Trouble
-from tests.ordinary.sites.scripted import played_rightly, site
+from tests.ordinary.sites.scripted import site
 from tests.ordinary.sites.stage import play as play_plan
 from tests.support.shares import slow_after
 from tests.visits.virtual_time import wait
@@ -111,25 +109,6 @@ def test_purchase_ends_after_an_outage_if_no_cable_was_ever_plugged_in(driver):
     play(steps, driver)
 
 
-@pytest.mark.parametrize(
-    ("driver", "kind", "marked"),
-    slow_after(
-        1,
-        [
-            ("ocpp201", "link down", 0),
-            ("keba", "link down", 0),
-            ("ocpp16", "reboot", 1),
-            ("alfen", "site restart", 1),
-        ],
-    ),
-)
-def test_sale_is_flagged_after_an_outage_only_if_the_car_cannot_be_confirmed_as_the_same(
-    driver, kind, marked
-):
-    plan = site(driver, Stay(1, 0), troubles=[Trouble(kind, 1, 100, 1_100)], for_s=150)
-    assert marked_sales(played_rightly(plan)) == marked
-
-
 def swap_in_an_outage(driver):
     stays = Stay(1, 0, leaves_s=130), Stay(1, 160, plugs_first=True, pays=False)
     return site(driver, *stays, troubles=[Trouble("link down", 1, 100, 100)], for_s=60)
@@ -141,18 +120,12 @@ def test_car_swap_during_an_outage_ends_the_purchase_if_the_device_reveals_it(dr
     assert outcome(findings(plan, play_plan(plan))) == "right"
 
 
-def test_car_swap_at_a_wallbox_that_reports_no_uptime_flags_the_sale():
-    """The reset of its energy counter could also come from a reboot."""
-    plan = swap_in_an_outage("keba")
-    record = play_plan(plan)
-    assert outcome(findings(plan, record)) == "accepted"
-    assert marked_sales(record) == 1
-
-
 @pytest.mark.parametrize(
     ("driver", "kind"), slow_after(1, [("own", "link down"), ("ocpp16", "reboot")])
 )
-def test_staff_can_refund_an_undetected_car_swap_and_the_next_driver_can_buy(driver, kind):
+def test_undetected_car_swap_in_a_long_outage_is_not_billed_and_the_next_driver_can_buy(
+    driver, kind
+):
     async def steps(at):
         at.plug_in()
         await at.pay()
@@ -167,24 +140,20 @@ def test_staff_can_refund_an_undetected_car_swap_and_the_next_driver_can_buy(dri
         at.plug_in()
         await outage
         await wait(150)
-        assert MARK.search(await at.page())
+        assert WAIVER.search(await at.page())
         assert "cable unseen for 16m" in why_text((await at.staff_view()).outlets[0])
 
         await at.person.press("Stop")
         await wait(40)
-        since = float(MARK.search(await at.page())[1])
+        since = float(WAIVER.search(await at.page())[1])
         others = (at.bay.cable.energy_wh - own_wh) * PRICE / 1_000
         assert 0.1 < others - 0.01 <= since
-        files = SalesFiles(journal=at._file, receipts=at.site.folder / "receipts")
-        (row,), _ = SalesList([files], books=[]).read(None, None)
-        assert row.gap.amount / 1e6 == pytest.approx(since, abs=0.005)
-        assert (row.gap.ended - row.gap.began).seconds == pytest.approx(1_000, abs=30)
 
         await at.pay(await at.new_person())
         await wait(40)
         assert at.power_w == FULL_W
 
-    play(steps, driver, stores_sales=True)
+    play(steps, driver)
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["own", "ocpp201"]))
@@ -244,11 +213,27 @@ def test_go_e_that_loses_its_energy_counter_in_a_power_cut_resumes_and_bills_cor
         at.draw(FULL_W)
         await wait(60)
         assert at.power_w == FULL_W
-        assert MARK.search(await at.page()), "a fallen count marks the sale after any outage"
+        assert bool(WAIVER.search(await at.page())) == (for_s > 900)
 
         await at.person.press("Stop")
         await wait(40)
         billed_wh = float(re.search(r"([\d.]+) kWh", await at.page())[1]) * 1_000
         assert billed_wh == pytest.approx(at.bay.cable.energy_wh, abs=20)
+
+    play(steps, "goe")
+
+
+@pytest.mark.parametrize("kind", slow_after(1, ["link down", "site restart"]))
+def test_stop_in_the_app_of_a_go_e_ends_the_sale_although_the_site_has_missed_it(kind):
+    async def steps(at):
+        await at.start_charge()
+        outage = at.site.beside(at.trouble(kind, 90))
+        await wait(20)
+        at.bay.fake._keys["frc"] = 1
+        at.bay.changed()
+        await outage
+        await wait(90)
+        assert at.power_w == 0
+        assert "Charge again" in await at.page()
 
     play(steps, "goe")

@@ -4,9 +4,9 @@ import pytest
 
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.delivery import OutletDelivery
-from tests.ordinary.sites.judge import findings, outcome
+from tests.ordinary.sites.judge import findings
 from tests.ordinary.sites.one_driver import play as play_steps
-from tests.ordinary.sites.page_judge import marked_sales
+from tests.ordinary.sites.page_judge import waived_sales
 from tests.ordinary.sites.plan import Stay, Trouble
 from tests.ordinary.sites.scripted import played_rightly, site
 from tests.ordinary.sites.stage import play
@@ -75,27 +75,19 @@ def test_site_restart_during_a_pause_does_not_end_the_purchase():
     assert played_rightly(plan).visits[waiting].is_running
 
 
-def test_car_swap_hidden_by_a_station_fault_is_refunded_by_staff():
-    stays = Stay(1, 0, leaves_s=70), Stay(1, 115, plugs_first=True)
-    plan = site("ocpp16", *stays, troubles=[Trouble("fault", 1, 60, 70)], for_s=60)
-    assert outcome(findings(plan, play(plan))) == "accepted"
-
-
 @pytest.mark.parametrize(
     ("driver", "trouble"), [("keba", "link down"), ("goe", "reboot"), ("bender", "site restart")]
 )
-def test_swap_in_an_outage_marks_the_sale_although_a_slow_meter_had_shown_no_energy(
-    driver, trouble
-):
+def test_swap_in_an_outage_is_not_billed_although_a_slow_meter_had_shown_no_energy(driver, trouble):
     stays = Stay(1, 0, leaves_s=60), Stay(1, 80, pays=False)
     plan = site(driver, *stays, troubles=[Trouble(trouble, 1, 45, 60)], for_s=150, reads_s=59)
-    assert marked_sales(played_rightly(plan)) == 1
+    assert waived_sales(played_rightly(plan)) == 1
 
 
-def test_previous_cars_late_count_does_not_mark_the_next_sale_after_a_reboot():
+def test_previous_cars_late_count_does_not_waive_the_next_sale_after_a_reboot():
     stays = Stay(1, 27, leaves_s=241), Stay(1, 271, leaves_s=439)
     plan = site("goe", *stays, troubles=[Trouble("reboot", 1, 282, 17)], reads_s=20, lag_s=16)
-    assert marked_sales(played_rightly(plan)) == 0
+    assert waived_sales(played_rightly(plan)) == 0
 
 
 @pytest.mark.parametrize(("out_s", "is_served"), [(15, True), (50, False)])
@@ -105,7 +97,7 @@ def test_purchase_survives_only_a_quick_replug_if_the_site_cannot_tell_plug_ins_
     monkeypatch.setattr(ChargingSeller, "plug_in_at", lambda *_: 0)
     monkeypatch.setattr(OutletDelivery, "named_plug_in", 0)
     first = Stay(1, 0, leaves_s=60, plugs_first=True, late_s=600)
-    plan = site("ocpp16", first, Stay(1, 60 + out_s, plugs_first=True, pays=False), for_s=60)
+    plan = site("ocpp16", first, Stay(1, 60 + out_s, scans=False), for_s=60)
     assert (play(plan).visits[first].paid > 0) is is_served
 
 

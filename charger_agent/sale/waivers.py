@@ -1,0 +1,76 @@
+"""The energy on a site's bills that nobody pays, and the cap on what one payer is given."""
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from ledger_core.units import US_PER_DAY
+from tangleway.negotiation import DialogueState, left_unpaid, unearned
+from tangleway.runtime import Clock
+
+WAIVED_WH_MAX = 20_000
+"""The most that one payer is given after doubtful gaps, since a driver can provoke them. [Wh]"""
+
+WAIVED_WITHIN_US = 30 * US_PER_DAY
+"""The time for which that cap holds. [µs]"""
+
+
+class Waiver(NamedTuple):
+    """What one sale has given away."""
+
+    payer: str
+    """The buyer's account, or the hash by which the site's own kiosk names its payer."""
+    energy_wh: int
+    at_us: int
+    """When that last grew. [µs since the Unix epoch]"""
+
+
+class Waivers:
+    """The waivers of running sales, and of those that have ended within the cap's time.
+
+    Args:
+        is_own_kiosk: Returns whether an account is the site's kiosk, which names its payers.
+    """
+
+    def __init__(self, clock: Clock, is_own_kiosk: Callable[[bytes], bool]) -> None:
+        self._clock = clock
+        self._is_own_kiosk = is_own_kiosk
+        self._running: dict[bytes, DialogueState] = {}
+        self.by_sale: dict[bytes, Waiver] = {}
+        self.is_saved = True
+
+    def waivable_wh(self, sale: DialogueState) -> int:
+        """Return what the cap leaves for a sale, and follow that sale from now on."""
+        self._running[sale.dialogue] = sale
+        self.update()
+        payer = self._payer_of(sale)
+        others = (each for key, each in self._recent().items() if key != sale.dialogue)
+        return max(0, WAIVED_WH_MAX - sum(each.energy_wh for each in others if each.payer == payer))
+
+    def update(self) -> None:
+        """Record what the sales have given away so far. A proof of the car takes that back."""
+        for dialogue, sale in list(self._running.items()):
+            known = self.by_sale.get(dialogue)
+            energy_wh = sale.gap.waived_wh if sale.gap else 0
+            if energy_wh != (known.energy_wh if known else 0):
+                waiver = Waiver(self._payer_of(sale), energy_wh, self._clock.now_us())
+                self.by_sale = self._recent() | {dialogue: waiver}
+                self.is_saved = False
+            if sale.ended:
+                del self._running[dialogue]
+
+    def _payer_of(self, sale: DialogueState) -> str:
+        car = sale.call.car if sale.call and self._is_own_kiosk(sale.partner) else None
+        return car.payer if car and car.payer else sale.partner.hex()
+
+    def _recent(self) -> dict[bytes, Waiver]:
+        since_us = self._clock.now_us() - WAIVED_WITHIN_US
+        return {key: each for key, each in self.by_sale.items() if each.at_us > since_us}
+
+
+def unsold_wh(sale: DialogueState) -> int:
+    """Return the energy on an ended sale's bill that was waived, or that its buyer left unpaid."""
+    waived_wh = sale.gap.waived_wh if sale.gap else 0
+    if not (unpaid := left_unpaid(sale)):
+        return waived_wh
+    paid = max(0, sale.paid - unearned(sale) - sale.owed)
+    return waived_wh + (sale.bill.usage.energy_wh - waived_wh) * unpaid // (paid + unpaid)
