@@ -36,7 +36,7 @@ from tangleway.negotiation import (
     Usage,
     amount_to_hold,
 )
-from tangleway.runtime import BaseSeller, Clock, PlaceOffers, ServiceTime
+from tangleway.runtime import BaseSeller, Clock, DeliveryState, PlaceOffers, ServiceTime
 
 MESSAGES_PER_SLICE = 20
 """Number of messages in a segment of a sold channel. Each key is for one segment, so this limits
@@ -94,9 +94,16 @@ class _Subscription:
 
     @property
     def unconfirmed(self) -> int:
-        """The number of delivered messages that are in no bill that the buyer has signed."""
-        signed = 0 if self.memory is None else self.memory.agreed_bill.usage.messages
-        return self.messages - signed
+        """The number of delivered messages whose arrival no voucher has confirmed."""
+        if self.memory is None:
+            return self.messages
+        signed = self.memory.agreed_bill.usage.messages
+        return self.messages - signed + min(signed, self.memory.messages_missing)
+
+    @property
+    def may_miss_too_many(self) -> bool:
+        """Whether the buyer could lose more than a slice if it got another segment."""
+        return self.unconfirmed > (SLICES_OPEN - 1) * MESSAGES_PER_SLICE
 
     @property
     def has_all(self) -> bool:
@@ -171,8 +178,7 @@ class DataSeller(BaseSeller):
             return False
         slice_cost = self._tariff.cost(Usage(messages=MESSAGES_PER_SLICE))
         # A buyer that is offline would otherwise lose its advance, and owe a further slice.
-        is_silent = subscription.unconfirmed > (SLICES_OPEN - 1) * MESSAGES_PER_SLICE
-        if slice_cost and is_silent:
+        if slice_cost and subscription.may_miss_too_many:
             return False
         return not unpaid or unpaid + slice_cost <= subscription.terms.slice_amount
 
@@ -286,6 +292,11 @@ class DataSeller(BaseSeller):
         subscription.billed = subscription.messages
         subscription.bill_due.clear()
         return Reading(at_us=now_us, time_s=time_s, messages=subscription.messages)
+
+    def delivery_state(self, terms: Terms) -> DeliveryState:
+        """Return whether a buyer gets no key until it confirms the earlier messages."""
+        subscription = self._subscriptions.get(terms.dialogue)
+        return DeliveryState(holds_back=subscription is not None and subscription.may_miss_too_many)
 
     async def much_came(self, terms: Terms) -> None:
         """Wait until the buyer should be billed early, because many messages were sent."""

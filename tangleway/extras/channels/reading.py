@@ -178,7 +178,7 @@ class DataPurchase:
     async def _stop_when_cut_off(self, link: Link | ZmqSubscriber) -> None:
         """End the purchase before too many messages are missed, judging by their rate so far.
 
-        If the buyer only refused a bill, the publisher would add that to its next offer.
+        The publisher gives no further key to a buyer that lacks more than `LOST_MAX` messages.
         """
         clock = self._runtime.clock
         while True:
@@ -188,7 +188,8 @@ class DataPurchase:
             decrypted = self.received + self._unsigned
             # A connection can seem to be up for long after it has stopped delivering.
             missed = billed - decrypted - self._missed_before
-            is_silent = self._silent_checks >= SILENT_CHECKS and missed >= SILENT_MISSED
+            are_many = missed >= SILENT_MISSED or billed - decrypted > LOST_MAX
+            is_silent = self._silent_checks >= SILENT_CHECKS and are_many
             if (link.is_up and not is_silent) or self._first_us is None:
                 continue
             rate = decrypted / max(US_PER_S, self._arrived_us - self._first_us)

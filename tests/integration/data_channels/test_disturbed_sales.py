@@ -114,7 +114,7 @@ async def test_silent_outage_costs_at_most_80_messages_with_the_next_purchase(ma
     assert await market.paid_messages() <= len(buyer.lines) + len(again.lines) + 80
 
 
-async def test_burst_in_an_outage_leaves_a_debt_that_the_next_purchase_names(market):
+async def test_burst_in_an_outage_costs_no_more_than_the_usual_limit(market):
     async with Cable(market.bench.port).laid() as cable:
         buyer = market.buy(300, url=cable.url)
         await until(lambda: buyer.lines, "the first messages")
@@ -125,8 +125,8 @@ async def test_burst_in_an_outage_leaves_a_debt_that_the_next_purchase_names(mar
 
     market.pause_s = 0.02
     again = market.buy(1)
-    assert (await again.ended(), "an earlier purchase has left" in again.err) == (0, True)
-    assert await market.paid_messages() <= len(buyer.lines) + len(again.lines) + 160
+    assert await again.ended() == 0
+    assert await market.paid_messages() <= len(buyer.lines) + len(again.lines) + 80
 
 
 @pytest.mark.parametrize("how", slow_after(1, [signal.SIGTERM, signal.SIGKILL]))
