@@ -29,7 +29,7 @@ from parking_agent.gates.uncollected_tolls import REPAID_NOTE, UNCLEAR_NOTE, Unc
 from tangleway.negotiation import DialogueState, State, ends_us
 from tangleway.runtime import JournalNotes, Runtime
 from tangleway.runtime.journal.archive import sales_without_bills
-from tangleway.runtime.ledger import latest_first
+from tangleway.runtime.ledger import HiddenError, latest_first
 
 CHECKPOINT_NOTE = "toll debts checked"
 """Journal key of the latest `DebtCheckpoint`."""
@@ -91,8 +91,10 @@ class DebtCheck:
     async def _save_checkpoint(self) -> None:
         if not (payers := self._book.payers):
             return
-        account = self._runtime.questions.account
-        sequences = {each.hex(): (await account(each)).next_sequence for each in sorted(payers)}
+        sequences = {
+            payer.hex(): (await self._runtime.questions.payer(parse_records(toll)[0])).next_sequence
+            for payer, toll in sorted(payers.items())
+        }
         checkpoint = DebtCheckpoint(await self._gate_account(), sequences)
         if checkpoint != self._checkpoint:
             await self._notes.set("", checkpoint)
@@ -115,7 +117,10 @@ class DebtCheck:
         journal = self._runtime.journal
         first = min(map(self._first_unknown_number, tolls))
         since_us = self._loaded.opened_us[tolls[0].dialogue] - CLOCK_SKEW_MAX_US
-        history = await self._history(payer, first=first, since_us=since_us)
+        try:
+            history = await self._history(payer, first=first, since_us=since_us)
+        except HiddenError:
+            history = await self._own_history(tolls[0], first=first, since_us=since_us)
         tolls = [each for each in tolls if id_of_record(each.transfer) not in history.records]
 
         for payment, amount in (await self._lost_tolls(history, first, since_us)).items():
@@ -163,6 +168,26 @@ class DebtCheck:
             is_complete = is_first or ends_us(record) < since_us
             if is_complete or len(records) == SEARCHED_MAX:
                 break
+        return _History({id_of_record(each.tobytes()): each for each in records[::-1]}, is_complete)
+
+    async def _own_history(self, toll: DialogueState, *, first: int, since_us: int) -> _History:
+        """Return the same for a private ledger, where only the gate's own history can be read."""
+        records = []
+        is_complete = False
+        async for transaction in latest_first(
+            self._runtime.ledger, self._runtime.wallet.public_key
+        ):
+            record = transaction.record
+            is_from_payer = record["issuer"].tobytes() == toll.partner
+            if is_from_payer or record["target"].tobytes() == toll.partner:
+                records.append(record)
+            is_numbered = is_from_payer and record["kind"] in rules.SEQUENCED
+            is_first = is_numbered and int(record["sequence"]) <= first
+            if is_complete := is_first or ends_us(record) < since_us:
+                break
+        if not is_complete:
+            account = await self._runtime.questions.payer(parse_records(toll.transfer)[0])
+            is_complete = account.oldest_sequence is not None and account.oldest_sequence <= first
         return _History({id_of_record(each.tobytes()): each for each in records[::-1]}, is_complete)
 
     async def _lost_tolls(self, history: _History, first: int, since_us: int) -> dict[bytes, int]:

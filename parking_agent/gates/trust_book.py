@@ -76,6 +76,8 @@ class TrustBook:
         """The debts, by payer and dialogue, oldest first. [base units]"""
         self._repaying: dict[bytes, tuple[bytes, int]] = {}
         """The payer and amount of each debt whose payment is under way, by dialogue."""
+        self._signed: dict[bytes, bytes] = {}
+        """The signed tolls of open payments and debts, by dialogue."""
         self._sequences: dict[bytes, int] = {}
         """The highest sequence number of each payer's trusted payments. The ledger accepts each
         number once, so a second payment with it would be refused."""
@@ -103,10 +105,11 @@ class TrustBook:
         return {toll: amount for each in self._owed.values() for toll, amount in each.items()}
 
     @property
-    def payers(self) -> set[bytes]:
-        """The accounts that have debts or open payments."""
-        debtors = {payer for payer, debts in self._owed.items() if debts}
-        return debtors | {payer for payer, _ in self._pending.values()}
+    def payers(self) -> dict[bytes, bytes]:
+        """The accounts that have debts or open payments, each with one of these signed tolls."""
+        tolls = {payer: toll for toll, (payer, _) in self._pending.items()}
+        tolls |= {payer: next(iter(debts)) for payer, debts in self._owed.items() if debts}
+        return {payer: self._signed[toll] for payer, toll in tolls.items()}
 
     def owed_by(self, payer: bytes) -> int:
         """Return an account's debt. [base units]"""
@@ -161,12 +164,14 @@ class TrustBook:
         """Record how a dialogue has ended: paid, refused, or with a debt paid."""
         self._pending.pop(memory.dialogue, None)
         self._repaying.pop(memory.dialogue, None)
+        self._signed.pop(memory.dialogue, None)
         terms = memory.terms
         if terms is None or memory.service.on_hold or memory.jammed:
             return
         if memory.state is State.UNPAID and memory.on_trust:
             if memory.dialogue not in self._repaid:
                 self._owed.setdefault(terms.buyer, {})[memory.dialogue] = terms.limits.amount_max
+                self._signed[memory.dialogue] = memory.transfer
             self._sequences.pop(terms.buyer, None)  # An expired payment leaves its number unused.
         elif memory.state is State.SETTLED:
             self._repay(terms.buyer, arrears_in(memory))
@@ -186,6 +191,7 @@ class TrustBook:
         assert memory.terms is not None, "a payment follows an agreement"
         payer = memory.terms.buyer
         self._pending[memory.dialogue] = (payer, memory.terms.limits.amount_max)
+        self._signed[memory.dialogue] = memory.transfer
         self._sequences[payer] = max(sequence_of(memory), self._sequences.get(payer, -1))
 
 

@@ -99,6 +99,15 @@ WAITING_ASKERS = _row(
     why="Their small questions take up to 16 MB.",
     beyond="The account or address with the most loses its latest one, which asks again.",
 )
+PROVED_KEYS = _row(
+    "node",
+    131_072,
+    "{count} further keys that clients of a private ledger have proved",
+    whom="all",
+    counted=AT_ONCE,
+    why="They take about 20 MB.",
+    beyond="The client that has not asked for the longest time proves its keys again.",
+)
 UNREAD_REPLIES = _row(
     "node",
     8_192,

@@ -164,4 +164,6 @@ def _ledger_lines(model: Model) -> Iterator[str]:
     balances = money_in_sentence(ledger.balances)
     holds = money_in_sentence(ledger.holds)
     sums = f"{balances} in accounts and {holds} on hold"
+    if ledger.is_restricted:
+        sums = "all accounts and holds"
     yield f"supply    {money(ledger.supply)} = {sums}: {verdict}"

@@ -4,11 +4,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
-from msgspec.structs import replace
 
-from tangleway.alerts.alert import KIOSK_DEBTS, OPEN_ALERTS, Alert, fault_alerts
-from tangleway.alerts.catalogue import impersonal
+from tangleway.alerts.alert import KIOSK_DEBTS, OPEN_ALERTS, fault_alerts
 from tangleway.alerts.faults import Faults
+from tangleway.alerts.impersonal import without_people
 from tangleway.alerts.local_reports import KIOSK, report_file
 from tangleway.kiosk.offers.own_debts import public_telemetry
 from tangleway.runtime import Runtime, run_until_first_done
@@ -47,12 +46,10 @@ class KioskAlerts:
         runtime = self._runtime
         telemetry = public_telemetry(runtime)
         while True:
-            alerts = [_public(each) for each in fault_alerts(self._latest)[:ALERTS_PUBLISHED_MAX]]
+            alerts = [
+                without_people(each) for each in fault_alerts(self._latest)[:ALERTS_PUBLISHED_MAX]
+            ]
             if alerts:
                 own = {OPEN_ALERTS: msgspec.to_builtins(alerts)}
                 telemetry.publish("debts", **runtime.debts.news, **own)
             await runtime.clock.sleep(REPORT_EVERY_S if alerts else LOCAL_REPORT_S)
-
-
-def _public(alert: Alert) -> Alert:
-    return replace(alert, problem=text, action="") if (text := impersonal(alert.kind)) else alert

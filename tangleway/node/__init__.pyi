@@ -22,6 +22,7 @@ from .errors import (
     LogWriteError as LogWriteError,
     NodeClosedError as NodeClosedError,
     NodeSilentError as NodeSilentError,
+    PrivateError as PrivateError,
     PrunedError as PrunedError,
     WrongClockError as WrongClockError,
 )

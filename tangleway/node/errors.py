@@ -25,6 +25,7 @@
     ├── BeginningPrunedError   a node has pruned the next records to judge
     └── RequestRefusedError    the node refuses a request, and gives the reason
         ├── OtherTreeError     validators have signed a different ledger
+        ├── PrivateError       the ledger is private, and this is somebody else's
         └── PrunedError        the node no longer has the requested data
     DamagedError
     ├── LogDamagedError        the log is damaged
@@ -74,6 +75,7 @@ __all__ = [
     "OtherTreeError",
     "PolicyFileError",
     "PortInUseError",
+    "PrivateError",
     "PrunedError",
     "RequestError",
     "RequestRefusedError",
@@ -179,6 +181,13 @@ class OtherTreeError(RequestRefusedError):
         )
         self.names = names
         self.size = size
+
+
+class PrivateError(RequestRefusedError):
+    """A ledger is private, and the client has proved no key that may read the requested data."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__("PRIVATE", message)
 
 
 class PrunedError(RequestRefusedError):

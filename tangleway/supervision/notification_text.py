@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from ledger_core.units import US_PER_S
 from tangleway.alerts.alert import Alert, merged
+from tangleway.alerts.impersonal import without_people
 from tangleway.alerts.problem import Severity
 from tangleway.basics.visible_text import visible
 
@@ -62,7 +63,7 @@ def message_about(
     """
     by_times: dict[str, list[Alert]] = {}
     for each in reported:
-        by_times.setdefault(_times_text(each), []).append(each.alert)
+        by_times.setdefault(_times_text(each), []).append(without_people(each.alert))
     entries = [(it, times) for times, alerts in by_times.items() for it in merged(alerts)]
     entries.sort(key=lambda entry: entry[0].severity is not Severity.URGENT)
 

@@ -11,6 +11,7 @@ from ledger_core import KeyPair
 from tangleway.node import Account
 from tangleway.wallet.derivation import account_path, derive, path_text
 from tangleway.wallet.errors import PathError
+from tangleway.wallet.ledger_port import prove_to
 from tangleway.wallet.words import Seed
 
 MAIN = 0
@@ -93,6 +94,9 @@ async def next_fresh_index(ledger: AccountBook, purse: AccountGroup, *, start: i
         PathError: The start is 0 or out of range.
     """
     index = start
-    while (await ledger.account(purse.fresh_account(index).public_key)).exists:
+    while True:
+        key = purse.fresh_account(index)
+        prove_to(ledger, key)
+        if not (await ledger.account(key.public_key)).exists:
+            return index
         index += 1
-    return index

@@ -2,8 +2,8 @@
 
 from typing import Protocol
 
-from ledger_core import Records
-from tangleway.node import Account, Answer, HoldStatus, NodeInfo, Transaction
+from ledger_core import KeyPair, Records
+from tangleway.node import Account, Answer, HoldStatus, NodeInfo, Transaction, Watcher
 
 
 class WalletLedger(Protocol):
@@ -34,3 +34,9 @@ class WalletLedger(Protocol):
     ) -> list[Transaction]:
         """Return the transactions of an account after a given position, in order."""
         ...
+
+
+def prove_to(ledger: object, key_pair: KeyPair) -> None:
+    """Let a node's client read an account, even if the ledger is private."""
+    if isinstance(ledger, Watcher):
+        ledger.prove(key_pair)

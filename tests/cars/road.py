@@ -23,7 +23,8 @@ from parking_agent.agent import ParkingAgent
 from parking_agent.settings import CameraSettings
 from parking_agent.toll import TollAgent
 from scenarios.simulation.clock import SimulatedClock
-from tangleway.runtime import AgentSettings, BuyerSessions, end_tasks
+from tangleway.buying.buyer import CardHolder
+from tangleway.runtime import BuyerSessions, end_tasks
 from tangleway.runtime.ledger.proofs import ReceiptFolder
 from tests.support.drivers.setups import fake_setup
 from tests.support.parking.queued_gate import QUEUED_GATE, QueuedGate
@@ -131,6 +132,7 @@ class Road:
             stack.enter_context(patch(name, value))
         stack.enter_context(rarer(TELEMETRY_S=3600.0, POLL_MAX_S=2.0))
         self.town = Town()
+        self.town.is_private = True
         self.lanes = QueuedGate.lanes = {each: RoadLane() for each in ("bridge", "entry", "exit")}
 
     def beside(self, work):
@@ -210,8 +212,13 @@ class Road:
     @asynccontextmanager
     async def _buyer(self, name, **_):
         receipts = self.folder / name
-        settings = AgentSettings(
-            name=name, network="town", key_file="", ledger=LEDGER, receipts=str(receipts)
+        settings = CardHolder(
+            telemetry=False,
+            name=name,
+            network="town",
+            key_file="",
+            ledger=LEDGER,
+            receipts=str(receipts),
         )
         async with self.town.runtime(settings, "vehicle") as in_memory:
             runtime = replace(in_memory, receipts=ReceiptFolder(receipts))

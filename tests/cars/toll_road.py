@@ -15,6 +15,7 @@ from parking_agent.settings import CameraSettings, OfflineSettings
 from parking_agent.toll import TollAgent
 from tangleway.runtime import MemoryLink, Wallet, end_tasks
 from tests.cars.road import TOLL, place
+from tests.support.town.private_view import PrivateView
 from tests.support.town.shops import gate
 from tests.visits.virtual_time import wait
 
@@ -88,15 +89,14 @@ class TollSeller:
     async def start(self):
         async def run():
             async with self.road.town.runtime(self.settings, "toll") as runtime:
+                link = PrivateView(self.link, runtime.key_pair)
                 wallet = Wallet(
                     runtime.key_pair,
-                    self.link,
+                    link,
                     clock=runtime.clock,
                     network_number=runtime.network_number,
                 )
-                await TollAgent(
-                    self.settings, replace(runtime, ledger=self.link, wallet=wallet)
-                ).run()
+                await TollAgent(self.settings, replace(runtime, ledger=link, wallet=wallet)).run()
 
         self._running = self.road.beside(run())
         await wait(2)

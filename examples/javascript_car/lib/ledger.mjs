@@ -25,12 +25,14 @@ export class Ledger {
   async signOpening(kind, terms) {
     const account = await this.#ask({ type: "ask_account", public_key: this.card.publicKey });
     check(account.balance >= terms.limits.amount_max, "the card has too little money: buy less");
-    const [tips] = (await this.#ask({ type: "ask_tips" })).frames;
+    const [tips] = (await this.#ask({ type: "ask_tips", knows_privacy: true })).frames;
+    // A private ledger sends only the ids of the two records.
+    const halves = [tips.subarray(0, tips.length / 2), tips.subarray(tips.length / 2)];
     return signRecord(this.card, {
       kind,
       network: terms.network,
       untilUs: terms.hold_until_us,
-      parents: [idOf(tips.subarray(0, RECORD_SIZE)), idOf(tips.subarray(RECORD_SIZE))],
+      parents: halves.map((tip) => (tip.length === RECORD_SIZE ? idOf(tip) : tip)),
       target: terms.seller,
       amount: terms.limits.amount_max,
       sequence: account.next_sequence,

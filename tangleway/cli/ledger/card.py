@@ -168,7 +168,9 @@ class _CardSale:
             return await pay_written(teller, treasury, self.key.public_key, amount=amount)
 
         try:
-            pay_finally(self.network.node, self.network.name, pay, no_wait=no_wait)
+            pay_finally(
+                self.network.node.asked_by(treasury), self.network.name, pay, no_wait=no_wait
+            )
         except (PaymentUnknownError, KeyboardInterrupt):
             if self.card is None:
                 raise

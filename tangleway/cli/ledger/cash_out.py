@@ -77,7 +77,7 @@ def cash_out(
     for name, share in _shares(amount, balances).items():
         payer = owner.accounts[name]
         pay = partial(Teller.pay, payer=payer, payee=treasury, amount=share)
-        payment = pay_finally(node, network, pay, no_wait=no_wait)
+        payment = pay_finally(node.asked_by(payer), network, pay, no_wait=no_wait)
         facts = payment_facts(payment, payer.public_key, treasury, network=network)
         reference = facts["id"][:REFERENCE_DIGITS]
         made.append({"name": name, "reference": reference, **facts})
@@ -118,12 +118,14 @@ async def _look_up(
     """Return the treasury's current key, and the owner's balances."""
     await teller.network_number()
     treasury = (await treasury_keys(client, owner.folder))[-1]
-    if 2 * (await client.account(treasury)).balance < (await client.info()).supply:
+    if not await client.is_treasury(treasury):
         raise RefusedError(  # The node may have pruned the announcement of its new key.
             "the treasury's money is not in its known account, so nothing was sent: ask the"
             f" treasurer for treasury.toml, and put it into {owner.folder}"
         )
     keys = owner.accounts.items()
+    for _, key in keys:
+        client.prove(key)
     return treasury, {name: (await client.account(key.public_key)).balance for name, key in keys}
 
 

@@ -22,6 +22,7 @@ from tangleway.node import LedgerClient
 from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
 from tangleway.operations.folders.network_folder import TREASURY, current_broker
 from tangleway.operations.folders.owners_network import network_at, site_at
+from tangleway.operations.folders.reader_keys import auditor_key
 from tangleway.operations.folders.treasury_keys import (
     TREASURY_KEYS,
     owners_treasury_keys,
@@ -82,7 +83,7 @@ def credit(
     if not is_address(payee.strip(), network=network.name):
         named = AccountNames(folder).all()[account]
         find = partial(_current_key, key=account, folder=folder)
-        current = run_with_node(network.node, network.name, find)
+        current = run_with_node(network.node.asked_by(payer), network.name, find)
         if current.is_assumed_card:
             remark(
                 f"tangleway: {payee} is treated as a card; if it is a site, it may have replaced"
@@ -181,7 +182,9 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
     network, folder = network_at(folder)
     adopt_currency(network.currency)
     keys, found, own = run_with_node(
-        network.node, network.name, partial(_keys_and_circulation, folder=folder)
+        network.node.asked_by(auditor_key(folder)),
+        network.name,
+        partial(_keys_and_circulation, folder=folder),
     )
     names = ("supply", "treasury", "circulating", "held", "handed_out", "spent_back")
     facts = {name: getattr(found, name) for name in names}

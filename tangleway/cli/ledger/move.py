@@ -274,13 +274,14 @@ async def _pay_balances(folder: Path, node_folder: Path, balances: Counter[bytes
     """Run a new network's node until its treasury has paid all balances."""
     network = KnownNetwork.read(folder)
     grants = [Grant(key, amount) for key, amount in sorted(balances.items())]
+    treasury = read_key(folder / TREASURY)
     async with (
         running_node(node_folder),
-        LedgerClient(network.node.endpoint, node_key=network.node.key) as client,
+        LedgerClient(network.node.endpoint, node_key=network.node.key, key_pair=treasury) as client,
     ):
         await Teller(client, network=network.name).network_number()  # waits until the node serves
         if grants:
-            await fund(client, read_key(folder / TREASURY), grants, now_us=SystemClock().now_us())
+            await fund(client, treasury, grants, now_us=SystemClock().now_us())
     (node_folder / f"{site.NODE_KEY}.data").unlink(missing_ok=True)  # It names this draft.
 
 

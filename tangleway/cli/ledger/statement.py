@@ -31,6 +31,7 @@ from tangleway.node import LedgerClient
 from tangleway.operations.folders.network_currency import adopt_currency
 from tangleway.operations.folders.network_folder import current_broker
 from tangleway.operations.folders.owners_network import network_at
+from tangleway.operations.folders.reader_keys import auditor_key
 from tangleway.operations.folders.treasury_keys import treasury_keys
 from tangleway.operations.networks.account_names import AccountKind, AccountNames
 from tangleway.operations.networks.advertised_names import advertised_names
@@ -72,7 +73,7 @@ def statement(
     names = AccountNames(folder)
     sellers = [key for key, each in names.all().items() if each.kind == AccountKind.SELLER]
     read = partial(_read_books, folder=folder, month_us=days.times_us, sellers=sellers)
-    books = run_with_node(network.node, network.name, read)
+    books = run_with_node(network.node.asked_by(auditor_key(folder)), network.name, read)
     if unnamed := {*map(books.current_key, books.sellers)} - names.all().keys():
         broker = current_broker(folder, network)
         try:

@@ -11,13 +11,14 @@ import numpy as np
 
 from ledger_core import (
     CheckFailedError,
+    KeyPair,
     Kind,
     Receipt,
     Records,
     id_of_record,
     parse_records,
 )
-from tangleway.node import LedgerClient, PrunedError
+from tangleway.node import LedgerClient, PrivateError, PrunedError
 from tangleway.node.audit import find_ledger, open_log
 from tangleway.node.client import successions, with_successors
 from tangleway.node.protocol import HISTORY_MAX
@@ -26,6 +27,8 @@ PRUNED = (
     "the transactions that could show a refund of this payment were pruned here: ask a node or"
     " validator that still has them"
 )
+
+NEEDS_KEY = "this ledger is private: name the payer's card or key file with --as"
 
 OTHER_LEDGER = (
     "this ledger does not have the receipt's payment, so it cannot show a refund: name the ledger"
@@ -50,28 +53,37 @@ def refunded_in_data(receipt: Receipt, data: Path) -> int:
         return _refunded(receipt, batches, [_payee(receipt)])
 
 
-async def refunded_at_node(receipt: Receipt, endpoint: str, *, node_key: bytes) -> int:
+async def refunded_at_node(
+    receipt: Receipt, endpoint: str, *, node_key: bytes, reader: KeyPair | None = None
+) -> int:
     """Return how much of a payment was refunded, according to a node. [base units]
+
+    Args:
+        reader: For a private ledger: the key of the payer, the payee or the treasury.
 
     Raises:
         PrunedError: The node no longer has the records since the payment.
         CheckFailedError: The node does not have the payment.
         UnavailableError: The node is offline.
     """
-    payer = parse_records(receipt.record)[0]["issuer"].tobytes()
+    account = parse_records(receipt.record)[0]["issuer"].tobytes()
     refunded = 0
     after = receipt.position
-    async with LedgerClient(endpoint, node_key=node_key) as client:
+    async with LedgerClient(endpoint, node_key=node_key, key_pair=reader) as client:
         try:
-            if await client.transaction(id_of_record(receipt.record)) is None:
+            if await client.position(id_of_record(receipt.record)) is None:
                 raise CheckFailedError(OTHER_LEDGER)
             payees = [_payee(receipt)]
             payees += [each.key for each in await successions(client, payees[0])]
-            while page := await client.history(payer, after=after, limit=HISTORY_MAX):
+            if reader is not None and payees == [reader.public_key]:
+                account = reader.public_key
+            while page := await client.history(account, after=after, limit=HISTORY_MAX):
                 refunded += _refunded(receipt, (each.record.reshape(1) for each in page), payees)
                 after = page[-1].position
         except PrunedError as error:
             raise PrunedError(PRUNED, first=error.first) from error
+        except PrivateError as error:
+            raise PrivateError(NEEDS_KEY) from error
     return refunded
 
 

@@ -13,7 +13,7 @@ from tangleway.basics.terminal_lines import say
 from tangleway.cli.wallet.commands import NodeEndpoint, NodeKey
 from tangleway.cli.wallet.finality import becomes_final
 from tangleway.cli.wallet.node import open_client
-from tangleway.node import PrunedError
+from tangleway.node import LedgerClient, PrivateError, PrunedError
 from tangleway.operations.networks.addresses import NodeAddress, node_address
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -39,16 +39,18 @@ def check(
     if not re.fullmatch(r"[0-9a-fA-F]{64}", payment):
         raise InputError("a payment's id has 64 hexadecimal digits: copy it from the message")
     server = node_address(node, node_key)._replace(policy_file=policy)
-    say(f"the payment of {asyncio.run(_final_amount(server, bytes.fromhex(payment)))} is final")
+    amount = asyncio.run(_final_amount(server, bytes.fromhex(payment)))
+    say(f"the payment of {amount} is final" if amount else "the payment is final")
 
 
 async def _final_amount(node: NodeAddress, payment: bytes) -> str:
+    """Return the amount of a final payment; empty if a private ledger hides it."""
     async with open_client(node) as client:
         info = await client.info()
         if info.is_unsure:
             raise UnavailableError("the node waits for its validators: ask again when they run")
         try:
-            found = await client.transaction(payment)
+            found = await client.position(payment)
         except PrunedError as error:  # Its exit code would mean "pay again".
             raise UnavailableError(
                 "the node has pruned the transactions that would show this payment: ask its"
@@ -64,4 +66,12 @@ async def _final_amount(node: NodeAddress, payment: bytes) -> str:
                 "the validators have not signed this payment yet: do not repeat it, and ask again"
                 " later; after a takeover, ask the new node"
             )
-        return Currency.announced(info.currency).format_sum(int(found.record["amount"]))
+        return await _amount(client, payment, Currency.announced(info.currency))
+
+
+async def _amount(client: LedgerClient, payment: bytes, currency: Currency) -> str:
+    try:
+        found = await client.transaction(payment)
+    except (PrivateError, PrunedError):
+        return ""
+    return "" if found is None else currency.format_sum(int(found.record["amount"]))

@@ -257,7 +257,7 @@ def show(
 
     network, opened = _open_network_and_group(wallet, password_file, network=network, group=purse)
     indexes = range(index, index + count)
-    keys = [opened.account(each).public_key for each in indexes]
+    keys = [opened.account(each) for each in indexes]
     states: Sequence[Account | None] = [None] * count
     if server:
         states = run_with_node(
@@ -378,7 +378,7 @@ def pay_and_report(
             return await teller.sweep(payer, payee)
         return await pay_written(teller, payer, payee, amount=amount)
 
-    payment = pay_finally(network.node, network.name, pay, no_wait=no_wait)
+    payment = pay_finally(network.node.asked_by(payer), network.name, pay, no_wait=no_wait)
     facts = report.payment_facts(payment, payer.public_key, payee, network=network.name)
     _print_facts("send", facts, report.payment_lines(facts, is_final=not no_wait), json=json)
 
@@ -416,22 +416,23 @@ def history(
     server = _chosen_node(node, node_key, card, key_file=key_file)
     if card is not None:
         network = card.network
-        key = card.key_pair.public_key
+        owner = card.key_pair
     elif key_file is not None:
         network = _network_name(network, wallet, key_file)
-        key = read_key(key_file).public_key
+        owner = read_key(key_file)
     else:
         network, opened = _open_network_and_group(
             wallet, password_file, network=network, group=purse
         )
-        key = opened.account(index).public_key
+        owner = opened.account(index)
+    key = owner.public_key
 
     async def look(client: LedgerClient, teller: Teller) -> tuple[list[StatementLine], Account]:
         await teller.network_number()
         entries = await statement(client, key, after=after, latest=latest)
         return entries, await client.account(key)
 
-    entries, state = run_with_node(server, network, look)
+    entries, state = run_with_node(server.asked_by(owner), network, look)
     facts = {
         "address": encode_address(key, network=network),
         "balance": state.balance,
@@ -464,7 +465,7 @@ def _show_card(card: PrepaidCard, key_file: Path | None, *, json: bool) -> None:
             f"{key_file}: this key file exists: leave out --card to see its account, or name"
             " another file to write the card's key"
         )
-    facts = _account_facts(card.key_pair.public_key, card.network, _chosen_node("", "", card))
+    facts = _account_facts(card.key_pair, card.network, _chosen_node("", "", card))
     if key_file is not None:
         write_key(key_file, card.key_pair)
     _print_account(facts, key_file, json=json)
@@ -482,10 +483,10 @@ def _show_key_file(
             f"{file}: this key file exists: add --network to see its account, or name another file"
             " to write a key"
         )
-    _print_account(_account_facts(read_key(file).public_key, network, server), file, json=json)
+    _print_account(_account_facts(read_key(file), network, server), file, json=json)
 
 
-def _account_facts(key: bytes, network: str, server: NodeAddress | None) -> dict[str, Any]:
+def _account_facts(key: KeyPair, network: str, server: NodeAddress | None) -> dict[str, Any]:
     """Return the address of an account, and its balance if there is a node."""
     balance = None
     if server is not None:
@@ -493,8 +494,13 @@ def _account_facts(key: bytes, network: str, server: NodeAddress | None) -> dict
             server, network, lambda client, teller: _fetch_accounts(client, teller, [key])
         )
         balance = state.balance
-    address = encode_address(key, network=network)
-    return {"network": network, "address": address, "public_key": key.hex(), "balance": balance}
+    address = encode_address(key.public_key, network=network)
+    return {
+        "network": network,
+        "address": address,
+        "public_key": key.public_key.hex(),
+        "balance": balance,
+    }
 
 
 def _print_account(facts: dict[str, Any], key_file: Path | None, *, json: bool) -> None:
@@ -557,11 +563,13 @@ def _open_network_and_group(
 
 
 async def _fetch_accounts(
-    client: LedgerClient, teller: Teller, keys: Sequence[bytes]
+    client: LedgerClient, teller: Teller, keys: Sequence[KeyPair]
 ) -> list[Account]:
     """Return the state of accounts, after checking that the node belongs to the same network."""
     await teller.network_number()  # Raises if the node has another network's ledger.
-    return [await client.account(key) for key in keys]
+    for key in keys:
+        client.prove(key)
+    return [await client.account(key.public_key) for key in keys]
 
 
 def _print_new_wallet(

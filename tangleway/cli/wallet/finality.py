@@ -11,12 +11,19 @@ from typing import Annotated
 
 from typer import Option
 
-from ledger_core import TanglewayError, UnavailableError, verify_receipt
+from ledger_core import (
+    Checkpoint,
+    Note,
+    TanglewayError,
+    UnavailableError,
+    verify_checkpoint,
+    verify_receipt,
+)
 from tangleway.accounting.month_books import REFERENCE_DIGITS
 from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import remark
 from tangleway.cli.wallet.node import run_with_node
-from tangleway.node import LedgerClient
+from tangleway.node import LedgerClient, PrivateError
 from tangleway.operations.networks.addresses import NodeAddress
 from tangleway.wallet import Payment, PaymentUnknownError, Teller
 
@@ -106,10 +113,23 @@ async def becomes_final(client: LedgerClient, transaction: bytes) -> bool:
 async def _is_final(client: LedgerClient, transaction: bytes) -> bool:
     if client.policy is None and not (await client.checkpoint()).quorum:
         return True
-    receipt = await client.receipt(transaction)
+    try:
+        receipt = await client.receipt(transaction)
+    except PrivateError:
+        return await _is_in_final_tree(client, transaction)
     if receipt is not None and client.policy is not None:
         verify_receipt(receipt.encode(), client.policy)
     return receipt is not None
+
+
+async def _is_in_final_tree(client: LedgerClient, transaction: bytes) -> bool:
+    """Return whether a quorum has signed a transaction, of which the client may read nothing."""
+    note = Note.parse((await client.checkpoint()).final_note)
+    if client.policy is None:
+        final = Checkpoint.parse(note.text)
+    else:
+        final = verify_checkpoint(note, client.policy).checkpoint
+    return transaction in await client.positions([transaction], size=final.size, root=final.root)
 
 
 def check_command(transaction: bytes, node: NodeAddress) -> str:

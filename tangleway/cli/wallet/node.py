@@ -25,7 +25,9 @@ async def open_client(node: NodeAddress) -> AsyncIterator[LedgerClient]:
     follower = None if node.policy_file is None else NetworkFollower(node.policy_file)
     policy = follower.policy if follower and follower.policy.validators else None
     async with (
-        LedgerClient(node.endpoint, node_key=node.key, policy=policy) as client,
+        LedgerClient(
+            node.endpoint, node_key=node.key, policy=policy, key_pair=node.reader
+        ) as client,
         follower.leading(client) if follower else nullcontext(),
     ):
         if follower:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
-from ledger_core import InputError
+from ledger_core import InputError, KeyPair
 from tangleway.dashboard import newest_run, read_card, state_folder
 from tangleway.operations.networks.addresses import check_broker_address, public_key
 
@@ -173,6 +173,12 @@ class SourceOptions:
         folder = self.folder
         if folder is not None:
             return targets_of(folder)
+        auditor = None
+        keys: tuple[KeyPair, ...] = ()
+        if self.config:
+            from tangleway.cli.watching.viewer_keys import viewer_keys
+
+            auditor, keys = viewer_keys(self.config, node_key=bytes.fromhex(self.node_key or ""))
         ledger = None
         broker = None
         if self.ledger is not None:
@@ -181,9 +187,11 @@ class SourceOptions:
                 node_key=bytes.fromhex(self.node_key or ""),
                 network=self.network or "",
                 policy_file=self.policy,
+                auditor=auditor,
+                keys=keys,
             )
         if self.mqtt is not None:
-            broker = BrokerTarget(url=self.mqtt, network=self.network or "")
+            broker = BrokerTarget(url=self.mqtt, network=self.network or "", keys=keys)
         if self.owner is None:
             return Targets(ledger=ledger, broker=broker)
         from tangleway.cli.watching.own_reports import report_readers

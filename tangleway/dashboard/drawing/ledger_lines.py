@@ -64,6 +64,8 @@ def _supply_lines(model: Model, signs: Signs) -> list[Line]:
     sign = CHECKED if ledger.is_conserved else WRONG
     word = "conserved" if ledger.is_conserved else "NOT CONSERVED"
     parts = f"{tokens(ledger.balances)} in accounts + {tokens(ledger.holds)} on hold"
+    if ledger.is_restricted:
+        parts = "all accounts and holds; the transactions are private"
     verdict = Span(f"{signs.of(sign)} {word}", sign.tone)
     total = (_label("supply"), verdict, Span(f"   {money_in_sentence(ledger.supply)}"))
     if width(line := (*total, Span(f" = {parts}"))) <= LINE_COLUMNS:

@@ -13,6 +13,8 @@ from tangleway.dashboard.model import Model, TransactionStage, Tx
 
 def legend(model: Model, signs: Signs) -> Line:
     """Return the legend: the meaning of each sign, and the number of transactions by stage."""
+    if model.ledger.is_restricted:
+        return (Span(f" {model.ledger.size} transactions, which only their parties see", Tone.DIM),)
     tangle = model.tangle
     counts = dict.fromkeys(TransactionStage, 0)
     for tx in tangle.transactions.values():

@@ -7,7 +7,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ledger_core import Currency
+from ledger_core import Currency, KeyPair
 from tangleway.dashboard.model import BROKER, Owner
 from tangleway.dashboard.observed import (
     AdvertSeen,
@@ -55,6 +55,8 @@ class BrokerTarget:
     """Whether to subscribe to telemetry; a run's own process already receives it."""
     receives_findings: bool = True
     """Whether to subscribe to the alerts of `ledger run`."""
+    keys: tuple[KeyPair, ...] = ()
+    """The keys that open the telemetry of agents on a private ledger."""
 
 
 class AgentFeed:
@@ -105,6 +107,7 @@ class AgentFeed:
             clock=self._clock,
             hears_telemetry=self._target.receives_telemetry,
             hears_findings=self._target.receives_findings,
+            keys=self._target.keys,
             follower=self._follower,
             on_link=partial(setattr, self, "_link"),
         )

@@ -56,6 +56,8 @@ class ShownLedger(msgspec.Struct, kw_only=True):
     """Total of all accounts. [base units]"""
     holds: int = 0
     """Total of all open holds. [base units]"""
+    is_restricted: bool = False
+    """Whether the ledger hides transactions from this viewer; `balances` includes the holds."""
     quorum: int = 0
     """How many validators must agree; 0 if there are none."""
     validators: dict[str, Validator] = {}
@@ -112,6 +114,7 @@ class ShownLedger(msgspec.Struct, kw_only=True):
         self.supply = state.supply
         self.balances = state.balances
         self.holds = state.holds
+        self.is_restricted = state.is_restricted
         self.quorum = state.quorum
         self.ordered_by = plain(state.ordered_by, NAME_LENGTH_MAX)
         for name in self.validators.keys() - (state.validators or self.validators):

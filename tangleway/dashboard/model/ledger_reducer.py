@@ -42,7 +42,7 @@ def apply_state(model: Model, state: LedgerState) -> None:
 
     pairs = zip(state.records, state.records_at_us, strict=False)
     received = len(model.tangle.accept(pairs, state.at_us))
-    if is_back and missed > received:
+    if is_back and missed > received and not state.is_restricted:
         model.tangle.evicted += missed - received
         model.add_log_line(
             "ledger", f"{missed - received} transactions were missed, but they are on the ledger"

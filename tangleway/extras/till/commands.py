@@ -10,6 +10,7 @@ from typer import Argument
 from ledger_core import CheckFailedError, Currency, format_money, format_sum
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Json
+from tangleway.cli.arguments.reader_option import Reader, reader_key
 from tangleway.cli.wallet.commands import NodeEndpoint, NodeKey
 from tangleway.extras.till import TillReserves, till_reserves
 from tangleway.node import LedgerClient
@@ -25,6 +26,7 @@ def till(
     *,
     node: NodeEndpoint,
     node_key: NodeKey,
+    reader: Reader = None,
     json: Json = False,
 ) -> None:
     """Check that a till can pay out all trip tokens it has sold.
@@ -32,7 +34,7 @@ def till(
     Uses only the ledger. The exit code is 6 if the account has too little. It cannot show whether
     the till's owner has signed trip tokens that nobody paid for.
     """
-    server = node_address(node, node_key)
+    server = node_address(node, node_key).asked_by(reader_key(reader))
     reserves = asyncio.run(_read_reserves(public_key(key, option="TILL_KEY"), server))
     if json:
         facts = {**msgspec.to_builtins(reserves), "out": reserves.out, "ok": reserves.is_enough}
@@ -53,6 +55,6 @@ def till(
 
 
 async def _read_reserves(till: bytes, node: NodeAddress) -> TillReserves:
-    async with LedgerClient(node.endpoint, node_key=node.key) as client:
+    async with LedgerClient(node.endpoint, node_key=node.key, key_pair=node.reader) as client:
         adopt_currency(Currency.announced((await client.info()).currency))
         return await till_reserves(client, till)

@@ -1,6 +1,7 @@
 """Checks on the ledger whether a till's account covers its unspent tokens.
 
-Anybody can do this check. Each payment for tokens contains the tokens in hidden form, and each
+On a public ledger, anybody can do this check; on a private one, the till and the auditors.
+Each payment for tokens contains the tokens in hidden form, and each
 payment by the till contains the spent tokens. So the ledger shows how many tokens were sold and
 spent, and all other payments from the account.
 """

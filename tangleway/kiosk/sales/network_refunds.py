@@ -32,7 +32,9 @@ async def on_network(own: Runtime, node: LedgerSettings) -> AsyncIterator[Runtim
     """Wait for the network's node, and yield the kiosk's runtime for that ledger."""
     assert node.policy_file is not None, "a joined site has its network's policy"
     follower = NetworkFollower(Path(node.policy_file))
-    client = LedgerClient(node.endpoint, node_key=bytes.fromhex(node.node_key))
+    client = LedgerClient(
+        node.endpoint, node_key=bytes.fromhex(node.node_key), key_pair=own.key_pair
+    )
     async with client, follower.leading(client):
         while True:
             with suppress(UnavailableError):

@@ -14,7 +14,7 @@ from tangleway.buying import CardBuyer, PricedOffer, TripAccounts
 from tangleway.kiosk.errors import KioskEmptyError
 from tangleway.kiosk.offers.seller_offers import OFFERS_MAX
 from tangleway.kiosk.reasons import Reason
-from tangleway.runtime import Wallet
+from tangleway.runtime import LedgerPort, Wallet
 from tangleway.runtime.tasks import keep_running
 
 FUND_S = 30.0
@@ -133,6 +133,10 @@ class StayAccounts:
             return self._buyer
         wallet = await self._accounts.wallet_of(account)
         return self._buyer if wallet is None else self._buyer.paying_from(wallet)
+
+    async def prove_all(self, ledger: LedgerPort) -> None:
+        """Let a connection to a private ledger read the accounts of all stays."""
+        await self._accounts.prove_all(ledger)
 
     def collect_soon(self) -> None:
         """Let `collect_leftovers` look for money that ended stays have left."""

@@ -23,7 +23,7 @@ CONNECTIONS = 300
 LOOK_S = 0.01
 """Interval for checking whether clients are still connected. [s]"""
 
-_QUESTION = encode(AskInfo(request=1))
+_QUESTION = encode(AskInfo(request=1, knows_privacy=True))
 _SUBMISSION = msgspec.msgpack.encode({"type": "submit", "request": 1, "version": 1})
 
 _MORE = int(zmq.SNDMORE)

@@ -251,7 +251,7 @@ def _watched_city(options: Options, *, agents: int, rate: int, seconds: float) -
     submissions = traffic.single_payments(round(rate * seconds))
     with (
         tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name,
-        LedgerSite(Path(name), traffic.genesis, engine="sodium") as site,
+        LedgerSite(Path(name), traffic.genesis, engine="sodium", is_public=True) as site,
     ):
         with LoadGenerator(site.endpoint, node_key=site.node_key) as load:
             load.send_all(traffic.funding(), in_flight=1)

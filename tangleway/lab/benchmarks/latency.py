@@ -15,6 +15,7 @@ from typing import Self
 import msgspec
 import zmq
 
+from ledger_core import KeyPair
 from tangleway.lab.benchmarks import node
 from tangleway.lab.benchmarks.building_blocks import percentiles_ms
 from tangleway.lab.benchmarks.connections import ManyConnections
@@ -54,9 +55,11 @@ _POLL_MS = 100
 class FinalWatch:
     """Records the times at which the node reports records as final; use it as a context manager."""
 
-    def __init__(self, publish: str, *, node_key: bytes) -> None:
+    def __init__(self, publish: str, *, node: KeyPair) -> None:
         self._context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-        self._socket = client_socket(self._context, zmq.SUB, node_key=node_key)
+        self._socket = client_socket(
+            self._context, zmq.SUB, node_key=node.public_key, key_pair=node
+        )
         self._socket.setsockopt(zmq.SUBSCRIBE, b"final")
         self._socket.connect(publish)
         self._found: list[tuple[int, float]] = []
@@ -180,7 +183,7 @@ def _measure_finality(options: Options) -> list[tuple[float, float]]:
         with (
             site,
             LoadGenerator(site.endpoint, node_key=site.node_key) as load,
-            FinalWatch(site.publish, node_key=site.node_key) as watch,
+            FinalWatch(site.publish, node=site.node_key_pair) as watch,
             ManyConnections(site.endpoint, node_key=site.node_key) as cars,
         ):
             site.wait_for_engines()

@@ -134,7 +134,7 @@ class LoadGenerator:
         Raises:
             UnexpectedVerdictError: No answer came.
         """
-        self._ask({"type": "ask_info"})
+        self._ask({"type": "ask_info", "knows_privacy": True})
         while (header := self._receive_any()[0])["type"] != "info":
             pass  # an answer to an earlier submission
         size: int = header["size"]

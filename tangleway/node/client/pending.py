@@ -13,6 +13,7 @@ from tangleway.node.errors import (
     NodeClosedError,
     NodeOverloadedError,
     NodeSilentError,
+    PrivateError,
     PrunedError,
     RequestRefusedError,
 )
@@ -113,6 +114,8 @@ class PendingRequests:
 
         if isinstance(reply, Refused) and reply.name == RequestRefusal.PRUNED:
             raise PrunedError(reply.text, first=reply.first)
+        if isinstance(reply, Refused) and reply.name == RequestRefusal.PRIVATE:
+            raise PrivateError(reply.text)
         if isinstance(reply, Refused):
             raise RequestRefusedError(reply.name, reply.text)
         return reply, further

@@ -83,6 +83,10 @@ class NodeInfo:
     validators confirm that copy."""
     currency: str = ""
     """The code of the network's currency, such as `EUR`; empty if it has none."""
+    is_private: bool = False
+    """Whether the ledger is private."""
+    is_restricted: bool = False
+    """Whether this client reads only its own part. Then `balances` includes the holds."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -95,6 +99,9 @@ class Account:
     """Sequence number of the account's next TRANSFER, DATA or HOLD."""
     exists: bool
     """Whether the account has ever received a payment."""
+    oldest_sequence: int | None = None
+    """For the payee of a payment on a private ledger: the number from which on the node has all of
+    the account's records."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

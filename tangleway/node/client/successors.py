@@ -9,11 +9,11 @@ The ledger's rules know nothing of this: the old key can still spend what its ac
 """
 
 from collections.abc import Sequence
-from hashlib import sha256
 from typing import NamedTuple, Protocol
 
 from ledger_core import Kind, Records
-from tangleway.node.client.client import PrunedError
+from tangleway.node.client.client import LedgerClient, PrunedError
+from tangleway.node.protocol import successor_channel as successor_channel
 
 PAGE = 256
 """Number of records in each request: as many as a node returns. [records]"""
@@ -44,11 +44,6 @@ class _Histories(Protocol):
     async def history(
         self, public_key: bytes, *, after: int = -1, limit: int = 100
     ) -> Sequence[_Placed]: ...
-
-
-def successor_channel(key: bytes) -> bytes:
-    """Return the target of the record in which a public key announces its successor."""
-    return sha256(b"tangleway successor 1\n" + key).digest()
 
 
 def announced_successor(records: Records, key: bytes) -> bytes | None:
@@ -88,7 +83,11 @@ async def _first_succession(ledger: _Histories, key: bytes) -> Succession | None
     after = -1
     while True:
         try:
-            page = await ledger.history(successor_channel(key), after=after, limit=PAGE)
+            page: Sequence[_Placed]
+            if isinstance(ledger, LedgerClient):
+                page = await ledger.announcements(key, after=after)
+            else:
+                page = await ledger.history(successor_channel(key), after=after, limit=PAGE)
         except PrunedError as error:
             if error.first - 1 <= after:
                 return None

@@ -7,15 +7,18 @@ converts the events.
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import suppress
-from typing import Self, TypeVar
+from functools import partial
+from typing import Any, Self, TypeVar
 from urllib.parse import urlsplit
 
 import msgspec
 import zmq
+from msgspec import UNSET
 
 from ledger_core import RECORD_SIZE, KeyPair, Policy, TanglewayError, UnavailableError
 from tangleway.node.client.connection import NodeConnection
 from tangleway.node.client.host_names import end_context
+from tangleway.node.client.keyring import OwnKeys
 from tangleway.node.client.pending import RETRY_AFTER_S
 from tangleway.node.client.replies import Account, Finality, LostEvents, NodeInfo
 from tangleway.node.client.subscription import ReadBody, Subscription
@@ -24,22 +27,33 @@ from tangleway.node.errors import (
     NodeClosedError,
     NodeOverloadedError,
     NodeSilentError,
+    PrivateError,
+    RequestRefusedError,
 )
 from tangleway.node.log import LogEntry
 from tangleway.node.protocol import (
+    KEYRING_MAX,
+    PROOFS_MAX,
     AccountState,
     AskAccount,
     AskCheckpoint,
+    AskHistory,
+    AskHold,
     AskInfo,
     AskLog,
     AskOperators,
+    AskOwnLog,
+    AskReceipt,
+    AskTransaction,
     CheckpointState,
     Info,
+    KeysProved,
     LogPart,
     OperatorAddress,
     Operators,
     Reply,
     Request,
+    RequestRefusal,
     Socket,
     endpoints_of,
 )
@@ -58,6 +72,14 @@ NOTES = 2
 latest final one."""
 
 
+ABOUT_ACCOUNTS = (AskAccount, AskHistory, AskHold, AskOwnLog, AskReceipt, AskTransaction)
+"""The questions whose answers depend on the keys that a client has proved."""
+
+PRIVATE_EVENTS = "This ledger's events are private: connect with the key of its node or treasury."
+
+PROOF_ROUNDS_MAX = 4
+"""How often the keys are proved for one question: the client may get new ones meanwhile."""
+
 _T = TypeVar("_T")
 
 
@@ -71,6 +93,7 @@ class Watcher:
         node_key: The node's Ed25519 public key, 32 bytes.
         timeout_s: Time limit for a request. [s]
         context: A ZeroMQ context that several clients share; None for a new one.
+        key_pair: The account whose CURVE key the connection uses; None for a new key.
     """
 
     def __init__(
@@ -88,7 +111,13 @@ class Watcher:
         self._publish = publish
         self._node_key = node_key
         self._timeout_s = timeout_s
-        self._key_pair = key_pair
+        self._key_pair = key_pair or KeyPair.generate()
+        self._own_keys = OwnKeys(self._key_pair)
+        self._proving = asyncio.Lock()
+        self._is_private = True
+        self._is_restricted = False
+        self._connections_at_info = -1
+        self._asking_info: asyncio.Task[None] | None = None
         self._shared_context = context
         self._context: zmq.Context[Socket] | None = None
         self._connection: NodeConnection | None = None
@@ -130,6 +159,21 @@ class Watcher:
         """The endpoint of the node that answered last, if there are several."""
         return "" if self._connection is None else self._connection.place
 
+    @property
+    def is_private(self) -> bool:
+        """Whether the ledger is private, or the node has never said.
+
+        After a reconnection, reading this asks the node again in the background.
+        """
+        is_idle = self._asking_info is None or self._asking_info.done()
+        if self._connections_at_info != self.connections and is_idle and not self.trouble:
+            self._asking_info = asyncio.create_task(self._try_info())
+        return self._is_private
+
+    def prove(self, key_pair: KeyPair) -> None:
+        """Read another account of a private ledger, too. The proof is sent when it is needed."""
+        self._own_keys.add(key_pair)
+
     async def __aenter__(self) -> Self:
         """Open the connection, without checking whether the node is online.
 
@@ -151,6 +195,8 @@ class Watcher:
 
     async def __aexit__(self, *reason: object) -> None:
         """Close the connection. Open requests and subscriptions end."""
+        if self._asking_info is not None:
+            self._asking_info.cancel()
         for subscription in self._subscriptions:
             subscription.close()
         if self._connection is not None:
@@ -201,8 +247,15 @@ class Watcher:
         Raises:
             NodeSilentError: The node did not answer in time.
         """
-        info, _ = await self._ask(Info, lambda number: AskInfo(request=number))
-        return msgspec.convert(info, NodeInfo, from_attributes=True)
+        info, _ = await self._ask(Info, lambda number: AskInfo(request=number, knows_privacy=True))
+        self._is_private = bool(info.is_private)
+        self._is_restricted = bool(info.is_restricted)
+        self._connections_at_info = self.connections
+        return NodeInfo(**_fields_of(info))
+
+    async def _try_info(self) -> None:
+        with suppress(TanglewayError):
+            await self.info()
 
     async def account(self, public_key: bytes) -> Account:
         """Return the state of an account.
@@ -210,10 +263,45 @@ class Watcher:
         Raises:
             NodeSilentError: The node did not answer in time.
         """
+        return await self.partner_account(public_key)
+
+    async def partner_account(
+        self, public_key: bytes, *, permit: bytes = b"", payment: bytes = b""
+    ) -> Account:
+        """Return the state of a buyer's account, as far as a private ledger shows it to a seller.
+
+        Args:
+            permit: The buyer's permit to ask for its balance.
+            payment: A TRANSFER or HOLD that it has signed for this client. Then the balance is at
+                most what that payment could take.
+
+        Raises:
+            NodeSilentError: The node did not answer in time.
+            PrivateError: Neither entitles this client.
+        """
         state, _ = await self._ask(
-            AccountState, lambda number: AskAccount(request=number, public_key=public_key)
+            AccountState,
+            lambda number: AskAccount(
+                request=number,
+                public_key=public_key,
+                permit=permit or UNSET,
+                payment=payment or UNSET,
+            ),
         )
-        return msgspec.convert(state, Account, from_attributes=True)
+        return Account(**_fields_of(state))
+
+    async def is_treasury(self, public_key: bytes) -> bool:
+        """Return whether an account has at least half of all money, which everybody may ask.
+
+        Raises:
+            NodeSilentError: The node did not answer in time.
+        """
+        supply = (await self.info()).supply
+        state, _ = await self._ask(
+            AccountState,
+            lambda number: AskAccount(request=number, public_key=public_key, has_half=True),
+        )
+        return 2 * state.balance >= supply
 
     async def checkpoint(self) -> Finality:
         """Return the latest checkpoint and the latest final one, without checking signatures.
@@ -262,15 +350,20 @@ class Watcher:
 
         Raises:
             NodeSilentError: The node did not return its address for events in time.
+            PrivateError: The ledger is private, and the connection's key is no auditor's.
         """
         publish = self._publish or await self._event_addresses()
         if self._context is None:
             raise self._closed_error()
         is_silent = asyncio.Event()
         subscription = Subscription(
-            self._context, publish, node_key=self._node_key, on_silence=is_silent.set
+            self._context,
+            publish,
+            node_key=self._node_key,
+            key_pair=self._key_pair,
+            on_silence=is_silent.set,
         )
-        checking = asyncio.create_task(self._ask_after_silence(is_silent))
+        checking = asyncio.create_task(self._ask_after_silence(is_silent, subscription))
         self._subscriptions.add(subscription)
         takeovers = None
         if self._publish is None and len(endpoints_of(self._endpoint)) > 1:
@@ -278,6 +371,8 @@ class Watcher:
         try:
             async for event in subscription.events(read):
                 yield event
+            if checking.done():
+                raise PrivateError(PRIVATE_EVENTS)
         finally:
             checking.cancel()
             if takeovers is not None:
@@ -285,19 +380,31 @@ class Watcher:
             subscription.close()
             self._subscriptions.discard(subscription)
 
-    async def _ask_after_silence(self, is_silent: asyncio.Event) -> None:
-        """Test the connection for requests whenever the events stop, so that `trouble` is true."""
+    async def _ask_after_silence(
+        self, is_silent: asyncio.Event, subscription: Subscription
+    ) -> None:
+        """Test the connection for requests whenever the events stop, so that `trouble` is true.
+
+        If the node keeps its events from this client, end the subscription, and return.
+        """
         while True:
-            await is_silent.wait()
+            if self._connections_at_info == self.connections and not self._is_restricted:
+                await is_silent.wait()
+            else:  # Whether this connection gets events is unknown, and a refused one is silent.
+                await asyncio.sleep(LOOK_S)
             is_silent.clear()
             with suppress(TanglewayError):
-                await self.info()
+                if (await self.info()).is_restricted:
+                    subscription.close()
+                    return
 
     async def _event_addresses(self) -> str:
         """Return the possible addresses for events, as seen from this machine."""
-        publish = (await self.info()).publish
+        info = await self.info()
+        if info.is_restricted:
+            raise PrivateError(PRIVATE_EVENTS)
         return ",".join(
-            {reachable(publish, endpoint): 0 for endpoint in endpoints_of(self._endpoint)}
+            {reachable(info.publish, endpoint): 0 for endpoint in endpoints_of(self._endpoint)}
         )
 
     async def _follow_takeovers(self, subscription: Subscription, known: str) -> None:
@@ -307,7 +414,7 @@ class Watcher:
             await asyncio.sleep(LOOK_S)
             if self.connections == connections:
                 continue
-            with suppress(UnavailableError):
+            with suppress(UnavailableError, PrivateError):
                 publish = await self._event_addresses()
                 connections = self.connections
                 if publish not in known:
@@ -324,6 +431,37 @@ class Watcher:
             make: Creates the request's header from the request's number.
             frames: The frames after the request's header.
         """
+        if not self._own_keys:
+            return await self._ask_once(kind, make, frames)
+        for _ in range(PROOF_ROUNDS_MAX):
+            try:
+                return await self._ask_once(kind, partial(self._with_keyring, make), frames)
+            except RequestRefusedError as error:
+                if error.name != RequestRefusal.KEYS_UNPROVED:
+                    raise
+            await self._prove_keys()
+        raise self._busy_error()
+
+    def _with_keyring(self, make: Callable[[int], Request], number: int) -> Request:
+        request = make(number)
+        if not isinstance(request, ABOUT_ACCOUNTS):
+            return request
+        return msgspec.structs.replace(request, keyring=self._own_keys.keyring)
+
+    async def _prove_keys(self) -> None:
+        """Send the proofs that the node lacks. Usually that is only the latest one."""
+        async with self._proving:
+            start = len(self._own_keys) - 1
+            for _ in range(2 * KEYRING_MAX // PROOFS_MAX):
+                reply, _ = await self._ask_once(
+                    KeysProved, partial(self._own_keys.proofs, start=start)
+                )
+                if (start := reply.size) >= len(self._own_keys):
+                    return
+
+    async def _ask_once(
+        self, kind: type[_R], make: Callable[[int], Request], frames: Sequence[bytes] = ()
+    ) -> tuple[_R, list[bytes]]:
         if self._connection is None:
             raise self._closed_error()
         try:
@@ -355,6 +493,12 @@ class Watcher:
         return NodeClosedError(
             f"The client of {self._endpoint} is not open; use it within `async with`."
         )
+
+
+def _fields_of(reply: Reply) -> dict[str, Any]:
+    """Return the fields that a node has sent, without the request's number."""
+    fields = msgspec.structs.asdict(reply)
+    return {name: it for name, it in fields.items() if name != "request" and it is not UNSET}
 
 
 def has_more_machines(endpoints: str, *, than: str) -> bool:

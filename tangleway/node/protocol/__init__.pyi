@@ -19,11 +19,14 @@ from .events import (
 )
 from .limits import (
     HISTORY_MAX as HISTORY_MAX,
+    KEYRING_MAX as KEYRING_MAX,
     LOG_PART_BATCHES as LOG_PART_BATCHES,
     LOG_PART_RECORDS as LOG_PART_RECORDS,
     OPERATORS_MAX as OPERATORS_MAX,
+    OWN_LOG_POSITIONS as OWN_LOG_POSITIONS,
     PAYLOAD_SIZE_MAX as PAYLOAD_SIZE_MAX,
     PAYLOADS_SIZE_MAX as PAYLOADS_SIZE_MAX,
+    PROOFS_MAX as PROOFS_MAX,
     RECORDS_MAX as RECORDS_MAX,
 )
 from .messages import (
@@ -39,6 +42,7 @@ from .messages import (
     AskInfo as AskInfo,
     AskLog as AskLog,
     AskOperators as AskOperators,
+    AskOwnLog as AskOwnLog,
     AskReceipt as AskReceipt,
     AskSnapshot as AskSnapshot,
     AskTips as AskTips,
@@ -50,10 +54,14 @@ from .messages import (
     HoldState as HoldState,
     InclusionState as InclusionState,
     Info as Info,
+    Keyring as Keyring,
+    KeysProved as KeysProved,
     LogPart as LogPart,
     OperatorAddress as OperatorAddress,
     Operators as Operators,
     PayloadPlace as PayloadPlace,
+    ProveKeys as ProveKeys,
+    Question as Question,
     ReceiptPart as ReceiptPart,
     Refused as Refused,
     Reply as Reply,
@@ -65,6 +73,13 @@ from .messages import (
     Tips as Tips,
     TransactionState as TransactionState,
     Verdicts as Verdicts,
+)
+from .proofs import (
+    balance_permit as balance_permit,
+    is_key_proof as is_key_proof,
+    is_valid_permit as is_valid_permit,
+    key_proof as key_proof,
+    successor_channel as successor_channel,
 )
 from .sockets import (
     CLOSE_WAIT_MS as CLOSE_WAIT_MS,

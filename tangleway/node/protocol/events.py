@@ -1,4 +1,4 @@
-"""Events: what the node publishes to every subscriber.
+"""Events: what the node publishes to every subscriber; a private ledger admits only its auditors.
 
 An event is a ZeroMQ message of three frames: its topic, a MessagePack header, and a buffer. The
 events of each topic are numbered without gaps since the node's start (`boot`), and once a second
@@ -138,6 +138,8 @@ class MetricsHeader(_EventHeader, frozen=True, kw_only=True):
     """How often each verdict was given since the node's start."""
     published: dict[str, int]
     """The number of events published before this one since the node's start, for each topic."""
+    outdated_clients: int | msgspec.UnsetType = msgspec.UNSET
+    """The number of accounts whose programs a private ledger has lately refused as too old."""
 
 
 EventHeader = (

@@ -45,3 +45,12 @@ OPERATORS_MAX = 64
 """Maximum number of a network's operators: as many as a checkpoint has signatures."""
 
 assert RECORDS_MAX * RECORD_SIZE <= MESSAGE_SIZE_MAX
+
+PROOFS_MAX = 64
+"""Maximum number of keys that one request proves: checking them takes 4 ms."""
+
+KEYRING_MAX = 32_768
+"""Maximum number of further keys of one client: a kiosk has one for each parking session."""
+
+OWN_LOG_POSITIONS = 2_048
+"""Number of positions that one `AskOwnLog` searches, which takes about as long as an `AskLog`."""

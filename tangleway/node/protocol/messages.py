@@ -9,11 +9,13 @@ request             further frames                        reply, further frames
                     one after another                     positions after them (-1 for none)
 `AskInfo`                                                 `Info`
 `AskOperators`                                            `Operators`, changes of policy
-`AskTips`                                                 `Tips`, two records
+`AskTips`                                                 `Tips`, two records, or their ids
 `AskAccount`                                              `AccountState`
 `AskTransaction`                                          `TransactionState`, record, payload
 `AskHold`                                                 `HoldState`, HOLD record
 `AskHistory`                                              `History`, records
+`AskOwnLog`                                               `History`, records
+`ProveKeys`                                               `KeysProved`
 `AskCheckpoint`                                           `CheckpointState`, latest note, final note
 `AskLog`                                                  `LogPart`, records
 `AskReceipt`                                              `ReceiptPart`, record, HOLD record or
@@ -35,9 +37,10 @@ from enum import StrEnum
 from typing import Annotated
 
 import msgspec
+from msgspec import UNSET, UnsetType
 
-from ledger_core import ID_SIZE
-from tangleway.node.protocol.limits import HISTORY_MAX, OPERATORS_MAX, PROTOCOL_VERSION
+from ledger_core import ID_SIZE, RECORD_SIZE
+from tangleway.node.protocol.limits import HISTORY_MAX, OPERATORS_MAX, PROOFS_MAX, PROTOCOL_VERSION
 
 Id = Annotated[bytes, msgspec.Meta(min_length=ID_SIZE, max_length=ID_SIZE)]
 """An id or a public key, 32 bytes."""
@@ -76,6 +79,12 @@ class RequestRefusal(StrEnum):
     NOT_ADMITTED = "NOT_ADMITTED"
     """The rules allow the record, but the node's operator does not, since it would cost too much
     memory."""
+    PRIVATE = "PRIVATE"
+    """The ledger is private, and the client has proved no key that may read this."""
+    KEYS_UNPROVED = "KEYS_UNPROVED"
+    """The node knows fewer keys of the question's `keyring` than the client has."""
+    OUTDATED_CLIENT = "OUTDATED_CLIENT"
+    """The ledger is private, and the client has not sent `knows_privacy`."""
 
 
 class Header(msgspec.Struct, frozen=True, kw_only=True, tag_field="type"):
@@ -92,25 +101,72 @@ class RequestHeader(Header, frozen=True, kw_only=True):
     """The version of the protocol that the sender uses."""
 
 
-class AskCheckpoint(RequestHeader, frozen=True, kw_only=True, tag="ask_checkpoint"):
+KeyringId = Annotated[bytes, msgspec.Meta(max_length=16)]
+"""A random name by which programs with the same key tell their keyrings apart."""
+
+Signature = Annotated[bytes, msgspec.Meta(min_length=64, max_length=64)]
+
+
+class Keyring(msgspec.Struct, frozen=True, array_like=True):
+    """The keys that a client has in addition to that of its connection."""
+
+    id: KeyringId
+    size: Number
+    """The number of keys."""
+
+
+class QuestionHeader(RequestHeader, frozen=True, kw_only=True):
+    """The fields of every request but a submission."""
+
+    keyring: Keyring | UnsetType = UNSET
+    """The further keys with which the client reads a private ledger."""
+
+
+class ProveKeys(QuestionHeader, frozen=True, kw_only=True, tag="prove_keys"):
+    """Add keys to a keyring."""
+
+    id: KeyringId
+    start: Number
+    """The index of the first of these keys. Unless it is the keyring's size, nothing is added."""
+    proofs: Annotated[
+        tuple[tuple[Id, Signature], ...], msgspec.Meta(min_length=1, max_length=PROOFS_MAX)
+    ]
+    """Each account with its key proof."""
+
+
+class KeysProved(Header, frozen=True, kw_only=True, tag="keys_proved"):
+    """The answer to `ProveKeys`."""
+
+    size: Number
+    """The number of keys that the keyring has now."""
+
+
+class AskOwnLog(QuestionHeader, frozen=True, kw_only=True, tag="ask_own_log"):
+    """Ask for the records in a part of the log whose issuer or target is a key of the client."""
+
+    first: Number
+    """The first position to search."""
+
+
+class AskCheckpoint(QuestionHeader, frozen=True, kw_only=True, tag="ask_checkpoint"):
     """Ask for the latest checkpoint and the latest final one."""
 
 
-class AskLog(RequestHeader, frozen=True, kw_only=True, tag="ask_log"):
+class AskLog(QuestionHeader, frozen=True, kw_only=True, tag="ask_log"):
     """Ask for batches of the log, with the time at which each was applied."""
 
     first: Annotated[int, msgspec.Meta(ge=0, le=(1 << 63) - 1)]
     """Start with the batch that contains this position."""
 
 
-class AskReceipt(RequestHeader, frozen=True, kw_only=True, tag="ask_receipt"):
+class AskReceipt(QuestionHeader, frozen=True, kw_only=True, tag="ask_receipt"):
     """Ask for the proof that a transaction is on the ledger."""
 
     id: Id
     """The transaction's id."""
 
 
-class Cosign(RequestHeader, frozen=True, kw_only=True, tag="cosign"):
+class Cosign(QuestionHeader, frozen=True, kw_only=True, tag="cosign"):
     """Submit a validator's signature for a checkpoint, as a signed note in the second frame."""
 
     start_proof: bytes = b""
@@ -173,7 +229,7 @@ Position = Annotated[int, msgspec.Meta(ge=0, le=(1 << 63) - 1)]
 """A position, a number of records or an offset."""
 
 
-class AskSnapshot(RequestHeader, frozen=True, kw_only=True, tag="ask_snapshot"):
+class AskSnapshot(QuestionHeader, frozen=True, kw_only=True, tag="ask_snapshot"):
     """Ask for a piece of a snapshot that a quorum has signed."""
 
     size: Position = 0
@@ -183,11 +239,11 @@ class AskSnapshot(RequestHeader, frozen=True, kw_only=True, tag="ask_snapshot"):
     """The offset at which the piece starts. [bytes]"""
 
 
-class CosignSnapshot(RequestHeader, frozen=True, kw_only=True, tag="cosign_snapshot"):
+class CosignSnapshot(QuestionHeader, frozen=True, kw_only=True, tag="cosign_snapshot"):
     """Submit a validator's signatures for a snapshot, as a signed note in the second frame."""
 
 
-class AskInclusion(RequestHeader, frozen=True, kw_only=True, tag="ask_inclusion"):
+class AskInclusion(QuestionHeader, frozen=True, kw_only=True, tag="ask_inclusion"):
     """Ask for proofs that records are in the tree that the log had at a given size."""
 
     ids: Annotated[tuple[Id, ...], msgspec.Meta(min_length=1, max_length=PROVED_MAX)]
@@ -241,26 +297,42 @@ class SubmitRecords(RequestHeader, frozen=True, kw_only=True, tag="submit"):
     the same order as their records."""
 
 
-class AskInfo(RequestHeader, frozen=True, kw_only=True, tag="ask_info"):
+class AskInfo(QuestionHeader, frozen=True, kw_only=True, tag="ask_info"):
     """Ask which ledger this is and how large it is."""
 
+    knows_privacy: bool | UnsetType = UNSET
+    """Whether the client can use a private ledger."""
 
-class AskOperators(RequestHeader, frozen=True, kw_only=True, tag="ask_operators"):
+
+class AskOperators(QuestionHeader, frozen=True, kw_only=True, tag="ask_operators"):
     """Ask for the network's operators, and for its changes of policy."""
 
 
-class AskTips(RequestHeader, frozen=True, kw_only=True, tag="ask_tips"):
+class AskTips(QuestionHeader, frozen=True, kw_only=True, tag="ask_tips"):
     """Ask for two transactions to name as parents."""
 
+    knows_privacy: bool | UnsetType = UNSET
+    """Whether the client can use a private ledger, which sends only their ids."""
 
-class AskAccount(RequestHeader, frozen=True, kw_only=True, tag="ask_account"):
+
+class AskAccount(QuestionHeader, frozen=True, kw_only=True, tag="ask_account"):
     """Ask for the state of an account."""
 
     public_key: Id
     """The account's public key."""
+    permit: Annotated[bytes, msgspec.Meta(max_length=128)] | UnsetType = UNSET
+    """The permit with which the account's owner lets this connection's key ask."""
+    payment: (
+        Annotated[bytes, msgspec.Meta(min_length=RECORD_SIZE, max_length=RECORD_SIZE)] | UnsetType
+    ) = UNSET
+    """A TRANSFER or HOLD that the account has signed for the client. A private ledger then shows
+    only what decides whether that payment can still be accepted."""
+    has_half: bool | UnsetType = UNSET
+    """Whether the client only asks if this is the treasury. A private ledger then shows everybody
+    the whole supply as the balance if the account has at least half of it, and otherwise 0."""
 
 
-class AskTransaction(RequestHeader, frozen=True, kw_only=True, tag="ask_transaction"):
+class AskTransaction(QuestionHeader, frozen=True, kw_only=True, tag="ask_transaction"):
     """Ask for an accepted transaction."""
 
     id: Id
@@ -268,16 +340,18 @@ class AskTransaction(RequestHeader, frozen=True, kw_only=True, tag="ask_transact
     issued_at_us: int | None = None
     """When the transaction was issued, if the client knows. If a node has pruned old transactions,
     it needs this time to distinguish a pruned transaction from one that was never accepted. [µs]"""
+    only_position: bool | UnsetType = UNSET
+    """Whether the position is enough, which a private ledger shows to everybody."""
 
 
-class AskHold(RequestHeader, frozen=True, kw_only=True, tag="ask_hold"):
+class AskHold(QuestionHeader, frozen=True, kw_only=True, tag="ask_hold"):
     """Ask for the state of a hold."""
 
     id: Id
     """The id of the HOLD record."""
 
 
-class AskHistory(RequestHeader, frozen=True, kw_only=True, tag="ask_history"):
+class AskHistory(QuestionHeader, frozen=True, kw_only=True, tag="ask_history"):
     """Ask for the transactions of an account, in the ledger's order."""
 
     public_key: Id
@@ -289,6 +363,8 @@ class AskHistory(RequestHeader, frozen=True, kw_only=True, tag="ask_history"):
     before: Annotated[int, msgspec.Meta(ge=0, le=(1 << 63) - 1)] | None = None
     """If this position is given, the node returns the latest transactions before it. If it is None,
     the node returns the earliest transactions after `after`."""
+    successor_of: Id | UnsetType = UNSET
+    """The key whose successor channel `public_key` is. A private ledger shows that to everybody."""
 
 
 class Verdicts(Header, frozen=True, kw_only=True, tag="verdicts"):
@@ -326,6 +402,11 @@ class Info(Header, frozen=True, kw_only=True, tag="info"):
     Until then, it answers no other questions."""
     currency: str = ""
     """The code of the network's currency, such as `EUR`; empty if it has none."""
+    is_private: bool | UnsetType = UNSET
+    """Whether the ledger is private."""
+    is_restricted: bool | UnsetType = UNSET
+    """Whether this client reads only its own part, and no events. Then `balances` includes the
+    holds, and `holds` is 0: its changes would show the sum of each purchase."""
 
 
 class OperatorAddress(msgspec.Struct, frozen=True, kw_only=True):
@@ -360,6 +441,9 @@ class AccountState(Header, frozen=True, kw_only=True, tag="account"):
     """The sequence number of the account's next TRANSFER, DATA or HOLD."""
     exists: bool
     """Whether the account has ever received a payment."""
+    oldest_sequence: int | UnsetType = UNSET
+    """For a question with a `payment` on a private ledger: the number from which on the node has
+    all of the account's records."""
 
 
 class TransactionState(Header, frozen=True, kw_only=True, tag="transaction"):
@@ -405,6 +489,8 @@ class History(Header, frozen=True, kw_only=True, tag="history"):
     """The ledger's time at which each record was accepted. [µs]"""
     is_last: bool = False
     """Whether these are the latest transactions before `before`, as requested."""
+    stop: int | UnsetType = UNSET
+    """For `AskOwnLog`: the first position that was not searched."""
 
 
 class Refused(Header, frozen=True, kw_only=True, tag="refused"):
@@ -418,8 +504,9 @@ class Refused(Header, frozen=True, kw_only=True, tag="refused"):
     """If `name` is `PRUNED`: the first position of the part of the log that the node still has."""
 
 
-Request = (
-    SubmitRecords
+Question = (
+    ProveKeys
+    | AskOwnLog
     | AskInfo
     | AskOperators
     | AskTips
@@ -430,6 +517,9 @@ Request = (
     | TrustRequest
     | SnapshotRequest
 )
+"""All requests but submissions."""
+
+Request = SubmitRecords | Question
 """All requests to a node."""
 
 Reply = (
@@ -441,6 +531,7 @@ Reply = (
     | TransactionState
     | HoldState
     | History
+    | KeysProved
     | TrustReply
     | SnapshotReply
     | Refused

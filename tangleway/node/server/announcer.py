@@ -2,6 +2,7 @@
 
 import numpy as np
 import numpy.typing as npt
+from msgspec import UNSET
 
 from ledger_core import Ledger, Records, Verdict, record_ids
 from tangleway.node.cosigning import Pending
@@ -103,7 +104,13 @@ class Announcer:
         return encode_event(Topic.ALARM, header)
 
     def metrics(
-        self, ledger: Ledger, admission: AdmissionQueue, counts: Counts, *, at_us: int
+        self,
+        ledger: Ledger,
+        admission: AdmissionQueue,
+        counts: Counts,
+        *,
+        at_us: int,
+        outdated_clients: int = 0,
     ) -> list[bytes]:
         """Announce the node's metrics, with the rates since the last such event.
 
@@ -127,6 +134,7 @@ class Announcer:
             queue_lanes=admission.lanes,
             verdicts=counts.by_name(),
             published=published,
+            outdated_clients=outdated_clients or UNSET,
         )
         return encode_event(Topic.METRICS, header)
 

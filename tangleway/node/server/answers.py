@@ -4,18 +4,22 @@ from collections.abc import Callable
 from random import Random
 from typing import assert_never
 
-from ledger_core import Kind, Ledger, TipPool
+from msgspec import UNSET
+
+from ledger_core import RECORD_SIZE, Kind, TipPool, id_of_record, parse_records, rules
 from tangleway.node.cosigning import pack_changes
 from tangleway.node.errors import PrunedError
-from tangleway.node.index import Lookups
-from tangleway.node.log import ISSUER, KIND
+from tangleway.node.log import ISSUER, KIND, TARGET
 from tangleway.node.protocol import (
+    HISTORY_MAX,
+    OWN_LOG_POSITIONS,
     AccountState,
     AskAccount,
     AskHistory,
     AskHold,
     AskInfo,
     AskOperators,
+    AskOwnLog,
     AskTips,
     AskTransaction,
     History,
@@ -28,8 +32,19 @@ from tangleway.node.protocol import (
     encode,
 )
 from tangleway.node.server.final_tips import FinalTips
+from tangleway.node.server.reading_rule import LedgerReader, ReadAccess
+from tangleway.node.store import OpenedLedger
 
-LedgerQuery = AskInfo | AskOperators | AskTips | AskAccount | AskTransaction | AskHold | AskHistory
+LedgerQuery = (
+    AskInfo
+    | AskOperators
+    | AskTips
+    | AskAccount
+    | AskTransaction
+    | AskHold
+    | AskHistory
+    | AskOwnLog
+)
 """All questions about the ledger."""
 
 
@@ -37,8 +52,6 @@ class Answers:
     """Answers questions about a ledger.
 
     Args:
-        ledger: The ledger's state.
-        lookups: The look-up of stored records.
         tips: The choice of tips.
         random: The random generator.
         clock: Returns the current time. [µs]
@@ -46,20 +59,21 @@ class Answers:
 
     def __init__(
         self,
-        ledger: Ledger,
-        lookups: Lookups,
+        state: OpenedLedger,
         tips: TipPool | FinalTips,
         *,
         random: Random,
         clock: Callable[[], int],
     ) -> None:
-        self._ledger = ledger
-        self._lookups = lookups
+        self._ledger = state.ledger
+        self._lookups = state.lookups
+        self._log = state.log
         self._tips = tips
         self._random = random
         self._clock = clock
         self._summed_state = (-1, -1)
         self._balances = 0
+        self.is_private = False
         self.network = ""
         """The network's name. The server sets it, and the next two, for the answer `Info`."""
         self.currency: str | None = None
@@ -73,8 +87,10 @@ class Answers:
         self.is_sure: Callable[[], bool] = lambda: True
         """Returns False while the node runs on a copy that its validators have not confirmed."""
 
-    def answer(self, question: LedgerQuery) -> list[bytes]:
-        """Return the frames that answer a question.
+    def answer(
+        self, question: LedgerQuery, *, view: ReadAccess, reader: LedgerReader
+    ) -> list[bytes]:
+        """Return the frames that answer a question, which `ReadingRule` has permitted.
 
         Raises:
             PrunedError: The question is about pruned records.
@@ -82,25 +98,33 @@ class Answers:
         """
         match question:
             case AskInfo():
-                return [encode(self._info(question.request))]
+                return [encode(self._info(question.request, view))]
             case AskOperators():
                 header = Operators(request=question.request, operators=self.operators)
                 return [encode(header), self.changes()]
             case AskTips():
-                return self._tips_reply(question.request)
+                return self._tips_reply(question.request, view)
+            case AskAccount(has_half=True) if view is ReadAccess.REDUCED:
+                return [encode(self._treasury_state(question))]
+            case AskAccount() if view is ReadAccess.REDUCED:
+                return [encode(self._payer_state(question))]
             case AskAccount():
                 return [encode(self._account_state(question))]
             case AskTransaction():
-                return self._transaction_reply(question)
+                return self._transaction_reply(question, view)
             case AskHold():
                 return self._hold_reply(question)
             case AskHistory():
                 return self._history_reply(question)
+            case AskOwnLog():
+                return self._own_log_reply(question, reader)
             case _ as never:
                 assert_never(never)
 
-    def _info(self, request: int) -> Info:
+    def _info(self, request: int, view: ReadAccess) -> Info:
         ledger = self._ledger
+        is_restricted = view is ReadAccess.REDUCED
+        holds = 0 if is_restricted else ledger.holds_total
         return Info(
             request=request,
             network=self.network,
@@ -108,13 +132,15 @@ class Answers:
             genesis_id=ledger.genesis_id,
             size=ledger.size,
             supply=ledger.supply,
-            balances=self._balances_total(),
-            holds=ledger.holds_total,
+            balances=self._balances_total() + ledger.holds_total - holds,
+            holds=holds,
             at_us=self._clock(),
             publish=self.publish,
             first=self._lookups.first,
             is_unsure=not self.is_sure(),
             currency=self.currency or "",
+            is_private=self.is_private or UNSET,
+            is_restricted=is_restricted or UNSET,
         )
 
     def _balances_total(self) -> int:
@@ -129,14 +155,15 @@ class Answers:
             self._summed_state = state
         return self._balances
 
-    def _tips_reply(self, request: int) -> list[bytes]:
+    def _tips_reply(self, request: int, view: ReadAccess) -> list[bytes]:
         tips = self._tips.choose(self._random, at=self._clock())
         records = [record for tip in tips if (record := self._find_record(tip)) is not None]
         if len(records) < len(tips):  # a busy node may have pruned one already
             genesis = self._find_record(self._ledger.genesis_id)
             assert genesis is not None, "the genesis record is never pruned"
             records = [genesis] * len(tips)
-        return [encode(Tips(request=request)), b"".join(records)]
+        shown = map(id_of_record, records) if view is ReadAccess.REDUCED else records
+        return [encode(Tips(request=request)), b"".join(shown)]
 
     def _find_record(self, record_id: bytes) -> bytes | None:
         """Return an accepted record by its id, or None if it was pruned."""
@@ -153,7 +180,65 @@ class Answers:
             exists=self._ledger.has_account(key),
         )
 
-    def _transaction_reply(self, question: AskTransaction) -> list[bytes]:
+    def _treasury_state(self, question: AskAccount) -> AccountState:
+        supply = self._ledger.supply
+        has_half = 2 * self._ledger.balance(question.public_key) >= supply
+        balance = supply if has_half else 0
+        return AccountState(
+            request=question.request, balance=balance, next_sequence=0, exists=has_half
+        )
+
+    def _payer_state(self, question: AskAccount) -> AccountState:
+        """Return what a payee needs to know about the account that has signed a payment.
+
+        An accepted payment shows nothing that happened later. The balance is shown only as far as
+        the payment could still take it.
+        """
+        assert question.payment, "only a payment reduces the view of an account"
+        key = question.public_key
+        (payment,) = parse_records(question.payment)
+        number = int(payment["sequence"])
+        next_sequence = self._ledger.next_sequence(key)
+        if self._ledger.position(id_of_record(question.payment)) is not None:
+            next_sequence = number + 1
+        payable = int(payment["amount"]) if next_sequence <= number else 0
+        return AccountState(
+            request=question.request,
+            balance=min(self._ledger.balance(key), payable),
+            next_sequence=next_sequence,
+            exists=self._ledger.has_account(key),
+            oldest_sequence=min(self._oldest_sequence(key), next_sequence),
+        )
+
+    def _oldest_sequence(self, key: bytes) -> int:
+        if not self._lookups.first:
+            return 0
+        for each in self._lookups.history(key, after=self._lookups.first - 1, limit=HISTORY_MAX):
+            if each.record[KIND] in rules.SEQUENCED and each.record[ISSUER] == key:
+                return int(parse_records(each.record)[0]["sequence"])
+        return self._ledger.next_sequence(key)
+
+    def _own_log_reply(self, question: AskOwnLog, reader: LedgerReader) -> list[bytes]:
+        if question.first < self._lookups.first:
+            raise PrunedError(first=self._lookups.first)
+        stop = min(question.first + OWN_LOG_POSITIONS, self._log.size)
+        found = []
+        for entry in self._log.entries(question.first, stop=stop) if question.first < stop else ():
+            end = min(entry.first + entry.count, stop)
+            for position in range(max(entry.first, question.first), end):
+                start = (position - entry.first) * RECORD_SIZE
+                record = entry.records[start : start + RECORD_SIZE]
+                if reader.owns(record[ISSUER]) or reader.owns(record[TARGET]):
+                    found.append((position, entry.at_us, record))
+        header = History(
+            request=question.request,
+            positions=tuple(position for position, _, _ in found),
+            at_us=tuple(at_us for _, at_us, _ in found),
+            stop=stop,
+        )
+        return [encode(header), b"".join(record for _, _, record in found)]
+
+    def _transaction_reply(self, question: AskTransaction, view: ReadAccess) -> list[bytes]:
         position = self._ledger.position(question.id)
         stored = None if position is None else self._lookups.stored(position)
         if stored is None:
@@ -161,6 +246,8 @@ class Answers:
                 raise PrunedError(first=self._lookups.first)
             size = self._ledger.size
             return [encode(TransactionState(request=question.request, position=-1, size=size))]
+        if view is ReadAccess.REDUCED:
+            return [encode(TransactionState(request=question.request, position=stored.position))]
         payload = self._lookups.payload(stored.position)
         vouchers, exact = self._lookups.vouchers(question.id, stored.record[ISSUER])
         header = TransactionState(

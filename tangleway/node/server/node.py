@@ -35,6 +35,7 @@ from tangleway.node.protocol import (
     AskAccount,
     AskHistory,
     AskHold,
+    AskOwnLog,
     AskReceipt,
     AskTips,
     AskTransaction,
@@ -57,6 +58,7 @@ from tangleway.node.server.answers import Answers
 from tangleway.node.server.final_tips import FinalTips
 from tangleway.node.server.payees import Payees
 from tangleway.node.server.queries import QueryQueue
+from tangleway.node.server.reading_rule import ReadingRule
 from tangleway.node.server.service_gate import ServiceGate, UnsureClock
 from tangleway.node.server.stakes import StakeMeter
 from tangleway.node.server.submission import (
@@ -72,7 +74,7 @@ from tangleway.node.store import OpenedLedger
 __all__ = ["Message", "Node"]
 
 
-OF_THE_LATEST = (AskAccount, AskHistory, AskHold, AskReceipt, AskTips, AskTransaction)
+OF_THE_LATEST = (AskAccount, AskHistory, AskHold, AskOwnLog, AskReceipt, AskTips, AskTransaction)
 """Questions that only the latest copy of the ledger can answer. An old one would, for example,
 return a used sequence number or omit a recent payment."""
 
@@ -133,6 +135,7 @@ class Node:
         check_clock: Called once a second; raises an error if the machine's clock is wrong.
         worked_us: Returns the processor time of this process, which on a busy machine is less than
             the elapsed time; None uses the clock. [µs]
+        is_public: Whether everybody reads everything; see `ReadingRule`.
     """
 
     def __init__(
@@ -150,6 +153,7 @@ class Node:
         may_serve: Callable[[], bool] = lambda: True,
         check_clock: Callable[[], None] = lambda: None,
         worked_us: Callable[[], int] | None = None,
+        is_public: bool = True,
     ) -> None:
         self._ledger = state.ledger
         self._log = state.log
@@ -185,8 +189,12 @@ class Node:
             state, notary, self._announcer, clock=clock, events=self._events
         )
         tips = FinalTips(state, notary) if notary.policy.validators else state.tips
-        self.answers = Answers(state.ledger, state.lookups, tips, random=random, clock=clock)
+        self.answers = Answers(state, tips, random=random, clock=clock)
         self.answers.is_sure = self.gate.may_serve
+        self.answers.is_private = not is_public
+        signers = (notary.policy.log, *notary.policy.validators)
+        operators = None if is_public else [each.public_key for each in signers]
+        self.rule = ReadingRule(state.ledger, state.lookups, operators=operators, clock=clock)
         self.queries = self._create_query_queue(state)
 
     def _create_query_queue(self, state: OpenedLedger) -> QueryQueue:
@@ -194,6 +202,7 @@ class Node:
             self.answers,
             self._evidence,
             SnapshotAnswers(state),
+            rule=self.rule,
             balance_of=state.ledger.balance,
             counts=self.counts,
             clock=self._clock,
@@ -374,7 +383,11 @@ class Node:
     def metrics(self) -> Message:
         """Return the event with the node's metrics; call it once a second."""
         return self._announcer.metrics(
-            self._ledger, self._admission, self.counts, at_us=self._clock()
+            self._ledger,
+            self._admission,
+            self.counts,
+            at_us=self._clock(),
+            outdated_clients=self.rule.outdated_clients(),
         )
 
     def _handle(

@@ -214,6 +214,7 @@ class _Validator:
             self.settings.node.endpoint,
             publish=self.settings.node.publish,
             node_key=bytes.fromhex(self.settings.node.node_key),
+            key_pair=self.key_pair,
         )
 
     async def _join_from_snapshot(self, log: Log, snapshots: SnapshotManager) -> None:

@@ -27,6 +27,7 @@ from tangleway.runtime import (
     latest_first,
     watch_network,
 )
+from tangleway.settings import KeyFileError, read_key
 
 ANSWER_S = 2.0
 """How long a node, broker or page may take to answer before it counts as switched off. [s]"""
@@ -80,8 +81,11 @@ def later_records(program: OwnedProgram, copy: Path, *, receipts: Iterable[Path]
     return max(sizes) - copied
 
 
-async def later_payments(program: OwnedProgram, *, since_us: int) -> int:
+async def later_payments(program: OwnedProgram, *, since_us: int, key_files: Iterable[Path]) -> int:
     """Return how many sales and own records of an agent the ledger has since a given time.
+
+    Args:
+        key_files: The keys in its backup, one of which a private ledger needs.
 
     Raises:
         UnavailableError: The node is offline.
@@ -89,6 +93,9 @@ async def later_payments(program: OwnedProgram, *, since_us: int) -> int:
     account = bytes.fromhex(program.account)
     count = 0
     async with _client(program) as client:
+        for file in key_files:
+            with suppress(KeyFileError):
+                client.prove(read_key(file))
         await client.info()
         async for transaction in latest_first(client, account):
             assert isinstance(transaction, Transaction), "the client returns the ledger's time"

@@ -48,6 +48,7 @@ from tangleway.operations.networks.accepting import NODE_RISK, VALIDATOR_RISK, a
 from tangleway.operations.networks.operators import node_folder
 from tangleway.runtime import SystemClock
 from tangleway.runtime.accounts import BOOK_FILE, ReceiptBook, noted_books
+from tangleway.runtime.ledger import HiddenError
 from tangleway.settings import SettingsError, read_table
 from tangleway.settings.editing import changed_strings, read_text
 
@@ -140,8 +141,12 @@ class BackupRestore:
         if not program.account:
             return ""
 
+        keys = [self._copy_of(each) for each in program.paths(ItemKind.KEY)]
         try:
-            count = await later_payments(program, since_us=manifest.made_at_us)
+            count = await later_payments(program, since_us=manifest.made_at_us, key_files=keys)
+        except HiddenError:
+            remark("tangleway: the backup lacks the key, so later payments are unknown")
+            return ""
         except UnavailableError:
             remark(f"tangleway: {program.node} is offline, so later payments are unknown")
             return ""

@@ -15,11 +15,11 @@ from ledger_core import TanglewayError
 from parking_agent.gate_view import GateView
 from parking_agent.operator_commands import send_command
 from tangleway.alerts.alert import Alert, unique, without_gates
+from tangleway.alerts.impersonal import impersonal_text
 from tangleway.alerts.local_reports import read_local_report, report_file
 from tangleway.operations.folders.in_use import is_journal_in_use
 from tangleway.operations.sites.evidence import TracedSeller
 from tangleway.runtime.runner_link import runner_alerts
-from tangleway.runtime.traces.alerts import impersonal_text
 
 PACKAGES = (
     *("tangleway", "aiohttp", "aiomqtt", "msgspec", "paho-mqtt", "pymodbus", "pynacl", "pyzmq"),

@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from ledger_core import InputError, KeyFormatError
+from ledger_core import InputError, KeyFormatError, KeyPair
 from tangleway.basics.terminal_lines import remark
 
 KEY_SIZE = 32
@@ -20,6 +20,11 @@ class NodeAddress(NamedTuple):
     """The node's public key, 32 bytes."""
     policy_file: Path | None = None
     """The policy whose quorum may replace the node; None if commands stay with this node."""
+    reader: KeyPair | None = None
+    """The key with which a command connects, which decides what a private ledger shows it."""
+
+    def asked_by(self, reader: KeyPair | None) -> "NodeAddress":
+        return self._replace(reader=reader)
 
     def current(self) -> "NodeAddress":
         """Return the node that has taken over, if a program has followed it here; else this one."""

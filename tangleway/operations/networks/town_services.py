@@ -19,6 +19,7 @@ from tangleway.node.process import clock_warning
 from tangleway.node.store import awaited_validators
 from tangleway.operations.backups.backup_history import backup_faults
 from tangleway.operations.folders.network_folder import POLICY
+from tangleway.operations.folders.site_folder import NODE_KEY
 from tangleway.operations.networks.alert_service import AlertService
 from tangleway.operations.networks.operators import node_folder
 from tangleway.operations.networks.town_watch import TownWatch
@@ -34,6 +35,7 @@ from tangleway.runtime import (
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.runtime.links import running_broker
 from tangleway.runtime.tasks import keep_running
+from tangleway.settings import read_key
 
 INVITATION_INTERVAL_S = 2.0
 """Interval for checking whether the broker has a new password. [s]"""
@@ -154,9 +156,14 @@ async def watch_town(
             own = Invitation.read(inner / INVITATION)
             first = own.operators[0]
             key = own.trusted.log.public_key
+            auditor = read_key(inner / NODE_KEY)
             targets = Targets(
-                ledger=LedgerTarget(endpoint=first.node, node_key=key, policy_file=inner / POLICY),
-                broker=BrokerTarget(url=first.broker, network=own.network, receives_findings=False),
+                ledger=LedgerTarget(
+                    endpoint=first.node, node_key=key, policy_file=inner / POLICY, auditor=auditor
+                ),
+                broker=BrokerTarget(
+                    url=first.broker, network=own.network, receives_findings=False, keys=(auditor,)
+                ),
             )
             watch = TownWatch(folder, targets, service=service, faults=problems, clock=clock)
             beats = sender.run(

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from http.client import HTTPException
 
-from ledger_core import ZERO, TanglewayError
+from ledger_core import TanglewayError
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.service import HEARTBEAT_FAILS
 from tangleway.basics.daemon_executor import DaemonExecutor
@@ -84,7 +84,7 @@ async def is_node_serving(endpoint: str, key: bytes) -> bool:
     """Return whether a node answers about accounts; one that waits for validators does not."""
     try:
         async with LedgerClient(endpoint, node_key=key, timeout_s=NODE_TIMEOUT_S) as client:
-            await client.account(ZERO)
+            await client.tips()
     except TanglewayError:
         return False
     return True

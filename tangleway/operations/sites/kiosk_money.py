@@ -65,7 +65,9 @@ class KioskMoney:
         card = self._card
         try:
             node = NodeAddress(card.node, bytes.fromhex(card.node_key), self._policy).current()
-            async with LedgerClient(node.endpoint, node_key=node.key) as client:
+            async with LedgerClient(
+                node.endpoint, node_key=node.key, key_pair=card.key_pair
+            ) as client:
                 balance = await self._filled(client)
         except UnavailableError:
             return  # The sellers report a ledger that is offline.
@@ -96,6 +98,7 @@ class KioskMoney:
             return balance
 
         treasury = read_key(self._treasury)
+        client.prove(treasury)
         amount = min(full - balance, (await client.account(treasury.public_key)).balance)
         if amount:
             await Teller(client, network=self._card.network).pay(treasury, account, amount)

@@ -5,10 +5,11 @@ This publishes nothing. It reconnects to the broker forever, and reports connect
 
 import asyncio
 import random
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Sequence
 
 import msgspec
 
+from ledger_core import KeyPair
 from tangleway.node.operators import NetworkFollower
 from tangleway.runtime.clock import Clock, SystemClock
 from tangleway.runtime.discovery.adverts import Advert, is_live, unseal
@@ -43,6 +44,7 @@ async def watch_network(
     clock: Clock | None = None,
     hears_telemetry: bool = True,
     hears_findings: bool = False,
+    keys: Sequence[KeyPair] = (),
     follower: NetworkFollower | None = None,
     on_link: Callable[[BrokerLink], None] = lambda _: None,
 ) -> AsyncGenerator[News | Advert | BrokerNews, None]:
@@ -57,6 +59,7 @@ async def watch_network(
         clock: The clock for pauses; by default the machine's clock.
         hears_telemetry: Whether to include telemetry, which is most of the traffic.
         hears_findings: Whether to include the alerts that `ledger run` publishes.
+        keys: The keys that open encrypted telemetry; see `read_news`.
         follower: Names the next broker after a takeover.
         on_link: Receives the connection to the broker, before it is opened.
     """
@@ -80,7 +83,9 @@ async def watch_network(
     link.on_change = lambda is_up, reason: put(BrokerNews(is_up=is_up, reason=reason))
     kinds = (TopicKind.STATE, TopicKind.TELEMETRY) if hears_telemetry else (TopicKind.STATE,)
     for kind in (*kinds, TopicKind.FINDINGS) if hears_findings else kinds:
-        link.listen(subscription(network, kind), lambda *message: put(read_news(*message)))
+        link.listen(
+            subscription(network, kind), lambda *message: put(read_news(*message, keys=keys))
+        )
     adverts = subscription(network, TopicKind.ADVERT)
     link.listen(adverts, lambda *message: put(read_advert(*message, now_us=used_clock.now_us())))
     async with link:
@@ -89,7 +94,7 @@ async def watch_network(
 
 
 async def watch_telemetry(
-    url: str, *, network: str, clock: Clock | None = None
+    url: str, *, network: str, clock: Clock | None = None, keys: Sequence[KeyPair] = ()
 ) -> AsyncGenerator[News, None]:
     """Yield the telemetry of all agents in a network. This never ends; it reconnects if necessary.
 
@@ -97,8 +102,9 @@ async def watch_telemetry(
         url: The broker's address.
         network: The ledger's network.
         clock: The clock for pauses; by default the machine's clock.
+        keys: On a private ledger: the keys of the agents whose whole telemetry is wanted.
     """
-    async for news in watch_network(url, network=network, clock=clock):
+    async for news in watch_network(url, network=network, clock=clock, keys=keys):
         if isinstance(news, News):
             yield news
 

@@ -9,6 +9,8 @@ from .clock_offset import (
 )
 from .history import (
     latest_first as latest_first,
+    latest_with_partner as latest_with_partner,
+    own_since as own_since,
 )
 from .payment_fate import (
     ACCEPTED as ACCEPTED,
@@ -24,6 +26,8 @@ from .port import (
     LedgerPort as LedgerPort,
     LinkedLedger as LinkedLedger,
     TransactionLike as TransactionLike,
+    is_private as is_private,
+    prove_key as prove_key,
 )
 from .proofs import (
     MemoryReceipts as MemoryReceipts,
@@ -35,6 +39,7 @@ from .questions import (
     Absent as Absent,
     Forgotten as Forgotten,
     Found as Found,
+    HiddenError as HiddenError,
     LedgerQuestions as LedgerQuestions,
     ask_together as ask_together,
 )

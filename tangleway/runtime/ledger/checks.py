@@ -48,7 +48,7 @@ from tangleway.runtime.ledger.payment_fate import (
     find_payment,
 )
 from tangleway.runtime.ledger.port import LedgerPort, TransactionLike
-from tangleway.runtime.ledger.questions import LedgerQuestions
+from tangleway.runtime.ledger.questions import HiddenError, LedgerQuestions
 from tangleway.runtime.ledger.wallet import Wallet, is_node_offline, parents_of
 
 WRONG_CLOCK = frozenset({Verdict.NOT_YET_VALID, Verdict.EXPIRED})
@@ -128,12 +128,16 @@ class LedgerChecks:
         """
         timer = _RetryTimer(self.clock)
         while self.clock.now_us() < until_us:
-            with contextlib.suppress(UnavailableError):
+            try:
                 match await self._questions.hold(hold):
                     case Found(status):
                         return status.hold if status.open else None
                     case Absent() | Forgotten() if timer.has_run_for(UNSEEN_S):
                         return None
+            except HiddenError:  # The buyer has named a transaction between others.
+                return None
+            except UnavailableError:
+                pass
             await self.clock.sleep(ASK_AGAIN_S)
         return None
 
@@ -143,7 +147,8 @@ class LedgerChecks:
             return False
         with contextlib.suppress(UnavailableError, TimeoutError):
             async with self.clock.timeout(LOOK_S):
-                await self._questions.account(account)
+                with contextlib.suppress(HiddenError):  # A refusal is an answer, too.
+                    await self._questions.account(account)
             return True
         return False
 
@@ -316,7 +321,7 @@ class LedgerChecks:
         """
         timer = _RetryTimer(self.clock)
         while True:
-            with contextlib.suppress(UnavailableError):
+            try:
                 match await self._questions.transaction(credit):
                     case Found(note):
                         is_note = is_credit_note(terms, note.record, paid_by=fate.transaction)
@@ -325,6 +330,10 @@ class LedgerChecks:
                         return fate
                     case Absent() if timer.has_run_for(UNSEEN_S):
                         return fate  # The gate has named a refund that the ledger does not have.
+            except HiddenError:  # It has named a transaction between others.
+                return fate
+            except UnavailableError:
+                pass
             await self.clock.sleep(ASK_AGAIN_S)
 
     async def _is_on_ledger(self, record: Records) -> bool:
@@ -423,7 +432,7 @@ class KnownParents:
     async def _is_known(self, parent: bytes) -> bool:
         if parent in self._known:
             return True
-        if not isinstance(await self._questions.transaction(parent), Found):
+        if not isinstance(await self._questions.position(parent), Found):
             return False  # Deleted or never seen: a node accepts neither as a parent.
 
         self._known[parent] = None

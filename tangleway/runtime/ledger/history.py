@@ -1,11 +1,11 @@
-"""Reads an account's transactions from the latest to the oldest that the node has kept."""
+"""Reads the transactions of accounts page by page, as far as the node has kept them."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 
 from tangleway.node.client import Forgotten, Found
 from tangleway.runtime.ledger.port import BackwardLedger, LedgerPort, TransactionLike
-from tangleway.runtime.ledger.questions import LedgerQuestions, Page
+from tangleway.runtime.ledger.questions import HiddenError, LedgerQuestions, Page
 
 
 async def latest_first(ledger: LedgerPort, account: bytes) -> AsyncIterator[TransactionLike]:
@@ -34,6 +34,44 @@ async def latest_first(ledger: LedgerPort, account: bytes) -> AsyncIterator[Tran
         for transaction in reversed(page):
             yield transaction
         before = page[0].position
+
+
+async def latest_with_partner(
+    ledger: LedgerPort, partner: bytes, *, own: bytes
+) -> AsyncIterator[TransactionLike]:
+    """Yield a history that has all transactions between two accounts, the latest first.
+
+    That is the partner's, which is usually the shorter one, or else the agent's own.
+    """
+    try:
+        async for transaction in latest_first(ledger, partner):
+            yield transaction
+    except HiddenError:
+        async for transaction in latest_first(ledger, own):
+            yield transaction
+
+
+async def own_since(ledger: LedgerPort, *, after: int) -> tuple[list[TransactionLike], int]:
+    """Return the records that the agent's keys have signed or received after a position.
+
+    Returns:
+        The transactions in order, and the last position that was searched.
+
+    Raises:
+        UnavailableError: The node is offline.
+    """
+    questions = LedgerQuestions(ledger)
+    found: list[TransactionLike] = []
+    first = after + 1
+    while True:
+        match await questions.own_log(first):
+            case Found((page, stop)) if stop > first:
+                found += page
+                first = stop
+            case Forgotten(oldest) if oldest > first:
+                first = oldest
+            case _:
+                return found, first - 1
 
 
 async def _fetch_stored_page(

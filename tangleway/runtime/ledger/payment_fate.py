@@ -14,7 +14,7 @@ from tangleway.negotiation import ends_us
 from tangleway.node.client import Absent, Forgotten, Found
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.ledger.port import LedgerPort
-from tangleway.runtime.ledger.questions import LedgerQuestions
+from tangleway.runtime.ledger.questions import HiddenError, LedgerQuestions
 from tangleway.runtime.ledger.wallet import Wallet
 
 ANSWER_US = 30_000_000
@@ -108,7 +108,7 @@ async def find_payment(
 
     number = int(payment["sequence"])
     is_own = issuer == runtime.wallet.public_key
-    if (await questions.account(issuer)).next_sequence <= number:  # The number is unused.
+    if (await questions.payer(payment)).next_sequence <= number:  # The number is unused.
         if not is_own:
             return PaymentFate.UNPAID
         await runtime.wallet.void(number)
@@ -144,7 +144,7 @@ async def can_never_be_accepted(
     """
     number = int(record["sequence"])
     questions = LedgerQuestions(ledger)
-    account = await questions.account(record["issuer"].tobytes())
+    account = await questions.payer(record)
     if not account.exists:
         return True  # Nobody has paid into the account yet, so it cannot pay anything.
     if account.next_sequence == number:
@@ -161,7 +161,7 @@ async def can_never_be_accepted(
             return False  # The node contradicts itself.
         case Forgotten():
             return is_kept or is_over  # A deleted record looks like one that never existed.
-        case None:  # The history is too long to search.
+        case None:  # The history is too long to search, or private.
             # The number is used, so the record can no longer arrive after this question.
             has_arrived = isinstance(await questions.transaction(own_id), Found)
             return not has_arrived and (is_kept or is_over)
@@ -170,7 +170,7 @@ async def can_never_be_accepted(
 async def _id_with_same_number(
     record: Records, questions: LedgerQuestions
 ) -> Found[bytes] | Absent | Forgotten | None:
-    """Look for the record that has used this one's number; None if the history is too long.
+    """Find the record that has used this one's number; None if the history is too long, or private.
 
     The search starts at the record's parent, because the number was still unused when the parent
     was accepted. If nothing is found, it starts again at the beginning, because the parent may be
@@ -178,15 +178,18 @@ async def _id_with_same_number(
     """
     issuer = record["issuer"].tobytes()
     number = int(record["sequence"])
-    parent = await questions.transaction(record["parent_a"].tobytes())
+    parent = await questions.position(record["parent_a"].tobytes())
     if isinstance(parent, Forgotten):
         return parent
 
     # Positions after which to search; -1 is the beginning.
-    starts = [parent.value.position, -1] if isinstance(parent, Found) else [-1]
+    starts = [parent.value, -1] if isinstance(parent, Found) else [-1]
     after = starts.pop(0)
     for _ in range(PAGES_MAX):
-        page = await questions.history(issuer, after=after)
+        try:
+            page = await questions.history(issuer, after=after)
+        except HiddenError:
+            return None
         if isinstance(page, Forgotten):
             return page
         for found in (each.record for each in page.value):

@@ -7,7 +7,7 @@ Every request ends: with an answer, or with an `UnavailableError`. Agents ask th
 from collections.abc import Sequence
 from typing import Protocol
 
-from ledger_core import Hold, Receipt, Records, Verdict
+from ledger_core import Hold, KeyPair, Receipt, Records, Verdict
 from tangleway.basics.python_versions import runtime_checkable
 
 
@@ -41,6 +41,10 @@ class AccountLike(Protocol):
     @property
     def exists(self) -> bool:
         """Whether anybody has paid into the account yet."""
+
+    @property
+    def oldest_sequence(self) -> int | None:
+        """For a payee on a private ledger: the number from which on the node has all records."""
 
 
 class TransactionLike(Protocol):
@@ -108,6 +112,40 @@ class LedgerPort(Protocol):
 
     async def hold(self, hold_id: bytes) -> HoldStatusLike | None:
         """Return the state of a hold, None if there never was one with that id."""
+
+
+@runtime_checkable
+class PrivateLedger(Protocol):
+    """A connection to a ledger that may be private; see `tangleway.node.client.LedgerClient`."""
+
+    @property
+    def is_private(self) -> bool:
+        """Whether the ledger is private, or that is unknown."""
+
+    def prove(self, key_pair: KeyPair) -> None:
+        """Read another account, too."""
+
+    async def partner_account(
+        self, public_key: bytes, *, permit: bytes = b"", payment: bytes = b""
+    ) -> AccountLike:
+        """Return the state of a buyer's account, given its permit or its signed payment."""
+
+    async def position(self, transaction_id: bytes) -> int | None:
+        """Return the position of anybody's transaction, None if there is none with that id."""
+
+    async def own_log(self, first: int) -> tuple[Sequence[TransactionLike], int]:
+        """Return the records of all proved keys in a part of the log, and where that part ends."""
+
+
+def is_private(ledger: LedgerPort) -> bool:
+    """Return whether a ledger is private, or may be."""
+    return isinstance(ledger, PrivateLedger) and ledger.is_private
+
+
+def prove_key(ledger: LedgerPort, key_pair: KeyPair) -> None:
+    """Let a ledger connection read an account, even if the ledger is private."""
+    if isinstance(ledger, PrivateLedger):
+        ledger.prove(key_pair)
 
 
 @runtime_checkable

@@ -7,7 +7,8 @@
 | `Forgotten` | The node has pruned (deleted) the records that would show it. | Assume neither. |
 
 A node that is busy or offline gives no answer: the question raises an `UnavailableError`, and never
-a `RefusedError`. Only this module interprets the errors of a `LedgerPort`.
+a `RefusedError`. If a private ledger refuses it, that error is a `HiddenError`. Only this module
+interprets the errors of a `LedgerPort`.
 """
 
 import asyncio
@@ -22,6 +23,7 @@ from tangleway.node.client import (
     Forgotten,
     Found,
     LedgerClient,
+    PrivateError,
     PrunedError,
     RequestRefusedError,
     Succession,
@@ -33,10 +35,11 @@ from tangleway.runtime.ledger.port import (
     BackwardLedger,
     HoldStatusLike,
     LedgerPort,
+    PrivateLedger,
     TransactionLike,
 )
 
-__all__ = ["Absent", "Forgotten", "Found", "LedgerQuestions", "Page", "ask_together"]
+__all__ = ["Absent", "Forgotten", "Found", "HiddenError", "LedgerQuestions", "Page", "ask_together"]
 
 PAGE = 256
 """Maximum number of transactions in one request: as many as a node returns."""
@@ -46,6 +49,10 @@ Page = Sequence[TransactionLike]
 
 _ValueT = TypeVar("_ValueT")
 _OtherT = TypeVar("_OtherT")
+
+
+class HiddenError(UnavailableError):
+    """A private ledger does not show this to the agent."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +69,33 @@ class LedgerQuestions:
     async def account(self, public_key: bytes) -> AccountLike:
         """Return the state of an account; a node never forgets it."""
         return await _always_answered(self.ledger.account(public_key))
+
+    async def payer(self, payment: Records) -> AccountLike:
+        """Return the state of a signed payment's account, as far as its payee may see it."""
+        issuer = payment["issuer"].tobytes()
+        if not isinstance(self.ledger, PrivateLedger):
+            return await self.account(issuer)
+        return await _always_answered(
+            self.ledger.partner_account(issuer, payment=payment.tobytes())
+        )
+
+    async def balance(self, buyer: bytes, *, permit: bytes) -> int:
+        """Return a buyer's balance; a private ledger needs the buyer's permit. [base units]"""
+        if not isinstance(self.ledger, PrivateLedger):
+            return (await self.account(buyer)).balance
+        return (await _always_answered(self.ledger.partner_account(buyer, permit=permit))).balance
+
+    async def position(self, transaction_id: bytes) -> Found[int] | Absent | Forgotten:
+        """Look up the position of anybody's transaction."""
+        if isinstance(self.ledger, PrivateLedger):
+            return await _found_or_absent(self.ledger.position(transaction_id))
+        answer = await self.transaction(transaction_id)
+        return Found(answer.value.position) if isinstance(answer, Found) else answer
+
+    async def own_log(self, first: int) -> Found[tuple[Page, int]] | Forgotten:
+        """Return the records of the agent's keys in the log's next part, and where that ends."""
+        assert isinstance(self.ledger, PrivateLedger), "only such a ledger hides other histories"
+        return await _found_or_forgotten(self.ledger.own_log(first))
 
     async def transaction(
         self, transaction_id: bytes, *, issued_at_us: int | None = None
@@ -176,4 +210,5 @@ async def _found_or_absent(
 
 
 def _no_answer(refusal: RefusedError) -> UnavailableError:
-    return UnavailableError(str(refusal), retry_after_s=RETRY_AFTER_S)
+    kind = HiddenError if isinstance(refusal, PrivateError) else UnavailableError
+    return kind(str(refusal), retry_after_s=RETRY_AFTER_S)

@@ -86,6 +86,7 @@ from tangleway.runtime.ledger import (
 from tangleway.runtime.links import Connection
 from tangleway.runtime.places.places import submitted_within_s
 from tangleway.runtime.runtime import Runtime
+from tangleway.runtime.sessions.permits import permit_for
 from tangleway.runtime.sessions.session import Session, Step, unwrapped_task_group
 from tangleway.runtime.sessions.waiting_list import FULL, QueuePlaces
 
@@ -202,7 +203,7 @@ class BuyerSession(Session):
         A seller that charges for reservations requires a deposit. In this case, a hold is already
         opened now, before the car starts its drive: if possible, over the deposit alone.
         """
-        if not await self.do(self._dialogue.accept):
+        if not await self.do(self._accept_with_permit):
             return False
         await self._wait_until(lambda: self.memory.awaits_car)
         if not self.memory.awaits_car:
@@ -211,6 +212,14 @@ class BuyerSession(Session):
             return True
         is_held = await self._open_hold(deposit=await self._deposit_to_hold_alone())
         return is_held and await self.do(lambda _: self._dialogue.secure())
+
+    def _accept_with_permit(self, now: Instant) -> list[Command]:
+        """Accept; a seller that keeps a place checks whether the buyer can pay for it."""
+        terms = self.memory.terms
+        permit = b""
+        if terms is not None and (terms.service.on_hold or terms.service is Service.ITEM):
+            permit = permit_for(terms.seller, self._runtime, until_us=terms.start_by_us)
+        return self._dialogue.accept(now, permit=permit)
 
     async def begin(self, demand_w: int) -> bool:
         """Open the hold, and ask for the delivery to start.

@@ -25,6 +25,7 @@ from tangleway.runtime.journal.journal import Journal
 from tangleway.runtime.ledger import (
     ACCEPTED,
     NOT_YET,
+    HiddenError,
     PaymentFate,
     SignedPayments,
     ask_together,
@@ -74,23 +75,29 @@ async def earlier_credit_note(
 async def _find_credit_note(
     paid_by: bytes, target: bytes, runtime: Runtime, *, advance: int
 ) -> Found[Records] | Absent | Forgotten:
-    """Search the payer's history for this agent's transfer that has a payment's id as digest."""
+    """Search for this agent's transfer to a payer that has a payment's id as digest."""
     questions = runtime.questions
     own = runtime.wallet.public_key
-    payment = await questions.transaction(paid_by)
+    payment = await questions.position(paid_by)
     if isinstance(payment, Forgotten):
         return payment
 
-    after = payment.value.position if isinstance(payment, Found) else -1
+    after = payment.value if isinstance(payment, Found) else -1
+    account = target  # Its history is the shorter one.
     while True:
-        page = await questions.history(target, after=after)
+        try:
+            page = await questions.history(account, after=after)
+        except HiddenError:
+            account = own
+            page = await questions.history(account, after=after)
         if isinstance(page, Forgotten):
             return page
         if not page.value:
             return Absent()
         for record in (each.record for each in page.value):
             is_own = record["kind"] == Kind.TRANSFER and record["issuer"].tobytes() == own
-            if is_own and record["digest"].tobytes() == paid_by:
+            is_for_payer = record["target"].tobytes() == target
+            if is_own and is_for_payer and record["digest"].tobytes() == paid_by:
                 if int(record["amount"]) != advance:
                     return Found(record)
                 advance = 0  # A refund of the same amount may follow.

@@ -100,7 +100,7 @@ class Admission:
             return ""
         if await is_inside(offered.call, self._journal):
             return ""
-        if await self._reservations.is_funded(terms):
+        if await self._reservations.is_funded(terms, permit=offered.permit):
             return ""
         return Explanation(
             "too many buyers are waiting: ask again when your account can pay", Cause.ASK_AGAIN

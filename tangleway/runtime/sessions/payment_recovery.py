@@ -30,7 +30,7 @@ from tangleway.negotiation import DialogueState, Role, SessionReceiptError, Stat
 from tangleway.node.client import Found
 from tangleway.runtime.clock import physics_s
 from tangleway.runtime.errors import PaymentLostError
-from tangleway.runtime.ledger import ACCEPTED, latest_first
+from tangleway.runtime.ledger import ACCEPTED, latest_with_partner
 from tangleway.runtime.runtime import Runtime
 
 RENEWED_NOTE = "renewed/"
@@ -224,7 +224,8 @@ class LostPayments:
         These are all records since `since` was signed, and perhaps some older ones.
         """
         records: list[Records] = []
-        async for transaction in latest_first(self._runtime.ledger, account):
+        own = self._runtime.wallet.public_key
+        async for transaction in latest_with_partner(self._runtime.ledger, account, own=own):
             records.append(transaction.record)
             if ends_us(transaction.record) + CLOCK_SKEW_MAX_US < int(since["issued_at"]):
                 break  # it was accepted before that time, and so were all earlier ones

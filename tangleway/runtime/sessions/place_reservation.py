@@ -106,7 +106,7 @@ class PlaceReservation:
 
     async def _reserve_or_claim(self, terms: Terms) -> None:
         """Confirm the agreement; reserve the place now, or as soon as the buyer is entitled."""
-        is_funded = await self._book.reserve(terms, self._newcomer())
+        is_funded = await self._book.reserve(terms, self._newcomer(), permit=self._memory.permit)
         if self._memory.ended:
             self.end()
         elif is_funded and self._pay_for_keeping(terms):
@@ -151,7 +151,9 @@ class PlaceReservation:
         is_newcomer = self._book.is_newcomer(self._memory.dialogue)
         self.end()
         if self._reserves_item:
-            if is_newcomer and not await self._book.is_funded(self._dialogue.terms):
+            if is_newcomer and not await self._book.is_funded(
+                self._dialogue.terms, permit=self._memory.permit
+            ):
                 await self._session.do(partial(self.withdraw_offer, CANNOT_PAY, b""))
                 return False
         elif is_newcomer and not await self._payment.has_open_hold(start.hold):
@@ -235,7 +237,7 @@ class PlaceReservation:
         """Wait until a new buyer's account can pay; withdraw the offer if that takes too long."""
         for pause_s in NEWCOMER_CHECK_PAUSES_S:
             await self._clock.sleep_story(pause_s)
-            await self._book.reserve_if_funded(terms)
+            await self._book.reserve_if_funded(terms, permit=self._memory.permit)
             if not self._book.is_newcomer(terms.dialogue):
                 return  # The money or the car has arrived.
 
@@ -260,7 +262,9 @@ class PlaceReservation:
 
         while not self._memory.has_arrived:
             await self._clock.sleep(FUNDS_CHECK_S)
-            if not self._memory.is_only_claimed and not await self._book.is_funded(terms):
+            if not self._memory.is_only_claimed and not await self._book.is_funded(
+                terms, permit=self._memory.permit
+            ):
                 await self._session.do(withdraw)
 
     # Restarts.
@@ -280,7 +284,7 @@ class PlaceReservation:
             self._session.start_task(self._watch_funds(terms), endless=True)
         elif not terms.service.on_hold:
             return
-        is_funded = await self._book.reserve(terms, self._newcomer())
+        is_funded = await self._book.reserve(terms, self._newcomer(), permit=self._memory.permit)
         if self._memory.is_only_claimed:
             self._claim(terms, is_funded=is_funded)
         elif not is_funded:

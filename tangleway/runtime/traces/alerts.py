@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable
 
 from tangleway.alerts.alert import Alert
-from tangleway.alerts.catalogue import impersonal
+from tangleway.alerts.impersonal import impersonal_text
 from tangleway.runtime.traces.files import TraceKind
 from tangleway.runtime.traces.recorder import DeviceTrace
 
@@ -28,11 +28,6 @@ class AlertTracer:
             if _words(text) != _words(self._open.get(key, "")):
                 self._open[key] = text
                 self._trace.add(TraceKind.ALERT, _sentence(key[0], text))
-
-
-def impersonal_text(alert: Alert) -> str:
-    """Return an alert's problem without members' names, and without what staff have typed."""
-    return impersonal(alert.kind) or alert.problem
 
 
 def _sentence(about: str, text: str) -> str:

@@ -381,7 +381,7 @@ def test_owner_is_warned_if_a_thief_has_already_rotated_the_stolen_key(street: S
 
 async def announce(shop: Shop, key: KeyPair, successor: bytes) -> None:
     node = KnownNetwork.read(shop.folder / "street").node
-    async with LedgerClient(node.endpoint, node_key=node.key) as client:
+    async with LedgerClient(node.endpoint, node_key=node.key, key_pair=key) as client:
         record = data(
             key,
             network=(await client.info()).network_number,

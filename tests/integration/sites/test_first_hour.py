@@ -134,6 +134,8 @@ async def test_gate_gets_its_initial_funding_on_a_new_ledger_only_once(
         )
         for _ in range(2):
             await begin(site, tmp_path)
-        async with LedgerClient(node.endpoint, node_key=node.node_key) as client:
+        async with LedgerClient(
+            node.endpoint, node_key=node.node_key, key_pair=node.treasury
+        ) as client:
             assert (await client.info()).size == 2
             assert (await client.account(owner.public_key)).balance == TOKEN

@@ -67,8 +67,8 @@ def varied_questions(key, _answer):
         AskAccount(request=number, public_key=key.public_key),
         AskHistory(request=number, public_key=key.public_key),
         AskHold(request=number, id=unknown),
-        AskInfo(request=number),
-        AskTips(request=number),
+        AskInfo(request=number, knows_privacy=True),
+        AskTips(request=number, knows_privacy=True),
         AskTransaction(request=number, id=unknown),
     ]
     return [encode(choice(kinds))]

@@ -198,7 +198,9 @@ class Street:
     async def _has_all_money_arrived(self):
         """Return whether the site has all that the buyers have spent."""
         node, keys = self.bank.node, [SITE_KEY, *map(_car_key, range(CARS))]
-        async with LedgerClient(node.endpoint, node_key=node.node_key) as client:
+        async with LedgerClient(
+            node.endpoint, node_key=node.node_key, key_pair=node.treasury
+        ) as client:
             site, *cars = [(await client.account(each.public_key)).balance for each in keys]
         return 0 < site - TOKEN == CARS * FUNDS - sum(cars)
 

@@ -110,7 +110,9 @@ class Pair:
 
     def client(self) -> LedgerClient:
         """Return a client that knows both."""
-        return LedgerClient(self.endpoint, node_key=NODE_PAIR.public_key, timeout_s=END_S)
+        return LedgerClient(
+            self.endpoint, node_key=NODE_PAIR.public_key, timeout_s=END_S, key_pair=NODE_PAIR
+        )
 
     def spawn(self, number: int) -> None:
         """Start a node, which serves or waits."""

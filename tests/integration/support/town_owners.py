@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 import signal
+import subprocess
 import sys
 from contextlib import contextmanager
 from pathlib import Path
@@ -22,6 +23,8 @@ class TownOwners:
 
     def __init__(self):
         self._running = {}
+        self.released = None
+        """The environment in which the commands are those of an earlier release."""
 
     def follow(self, page, heading):
         """Type the commands below a heading, and return what each has printed."""
@@ -35,9 +38,17 @@ class TownOwners:
             words += ["--port", str(four_ports())]
         if words[-1] == "&":
             return self._start(words[:-1])
-        done = run_here(*words)
+        done = self.attempt(*words)
         assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"
         return done.stdout
+
+    def attempt(self, *words):
+        if self.released is None:
+            return run_here(*words)
+        command = [sys.executable, "-m", "tangleway", *words]
+        return subprocess.run(
+            command, env=self.released, capture_output=True, text=True, check=False
+        )
 
     def found(self, *validators, options=""):
         """Found and run the network `street`."""
@@ -74,7 +85,10 @@ class TownOwners:
         with log.open("w") as output:
             command = [sys.executable, "-m", "tangleway", *words]
             process = self._running[name] = forked_process.start(
-                command, stdout=output, stderr=output
+                command,
+                stdout=output,
+                stderr=output,
+                **({"env": self.released} if self.released else {}),
             )
         wait_for(lambda: process.poll() is not None or READY.search(log.read_text()), name)
         assert process.poll() is None, log.read_text()

@@ -45,7 +45,9 @@ class Payer:
     async def keep_paying(self):
         town = self._machines.town
         node, key = KnownNetwork.read(town).node, read_key(town / "treasury.key")
-        async with LedgerClient(node.endpoint, node_key=node.key, timeout_s=PATIENCE_S) as client:
+        async with LedgerClient(
+            node.endpoint, node_key=node.key, timeout_s=PATIENCE_S, key_pair=key
+        ) as client:
             while True:
                 number, self.attempts = self.attempts, self.attempts + 1
                 try:

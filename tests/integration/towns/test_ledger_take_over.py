@@ -85,7 +85,10 @@ async def sign(folder, name, code=0):
 
 def new_client():
     node, policy = KnownNetwork.read(Path("street")).node, read_policy("street/policy.toml")
-    return LedgerClient(node.endpoint, node_key=node.key, policy=policy, timeout_s=PATIENCE_S)
+    treasury = read_key("street/treasury.key")
+    return LedgerClient(
+        node.endpoint, node_key=node.key, policy=policy, timeout_s=PATIENCE_S, key_pair=treasury
+    )
 
 
 async def pay(client, payer=None, payee=SHOP, amount=1):

@@ -82,7 +82,10 @@ async def pays_toll(card):
 
 def client_of(folder="street"):
     node, policy = KnownNetwork.read(Path(folder)).node, read_policy(f"{folder}/policy.toml")
-    return LedgerClient(node.endpoint, node_key=node.key, policy=policy, timeout_s=PATIENCE_S)
+    treasury = read_key(f"{folder}/treasury.key")
+    return LedgerClient(
+        node.endpoint, node_key=node.key, policy=policy, timeout_s=PATIENCE_S, key_pair=treasury
+    )
 
 
 async def pay(client, folder="street"):

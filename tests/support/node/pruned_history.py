@@ -32,7 +32,8 @@ async def pruning_node(town, folder):
 
         async def prune(*, age_s):
             await catch_up()
-            return (await street.pruner.prune(PruneSettings(age_s=age_s))).first
+            ledger.first = (await street.pruner.prune(PruneSettings(age_s=age_s))).first
+            return ledger.first
 
         async def last_history(public_key, *, before=None, after=-1, limit=100):
             await catch_up()

@@ -7,6 +7,7 @@ from tangleway.node.process import Counts
 from tangleway.node.protocol import AskInfo, AskLog, encode
 from tangleway.node.protocol.codec import Message
 from tangleway.node.server.queries import QueryQueue
+from tangleway.node.server.reading_rule import ReadingRule
 from tests.support.node.street import ANN, HandClock
 
 
@@ -16,7 +17,9 @@ class Slow:
     def __init__(self, clock: HandClock) -> None:
         self.clock = clock
 
-    def answer(self, question: AskInfo | AskLog, _frames: object = None) -> list[bytes]:
+    def answer(
+        self, question: AskInfo | AskLog, _frames: object = None, **_view: object
+    ) -> list[bytes]:
         """Answer after a while."""
         self.clock.now_us += question.request
         return [str(question.request).encode()]
@@ -31,6 +34,7 @@ def asking(
         Slow(clock),
         Slow(clock),
         None,
+        rule=ReadingRule(None, None, operators=None, clock=clock),
         balance_of=lambda account: STAKE.most * (account == ANN.public_key),
         counts=Counts(),
         clock=clock,

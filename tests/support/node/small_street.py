@@ -105,6 +105,7 @@ async def small_street(
     clock: HandClock | None = None,
     window: int = 1_000,
     genesis: Records = GENESIS,
+    is_public: bool = True,
 ) -> AsyncIterator[Street]:
     """Open the street's node in a directory."""
     clock = clock or HandClock()
@@ -120,7 +121,12 @@ async def small_street(
             clock=clock,
         )
         node = Node(
-            state, admission=AdmissionQueue(), notary=notary, clock=clock, random=random.Random(1)
+            state,
+            admission=AdmissionQueue(),
+            notary=notary,
+            clock=clock,
+            random=random.Random(1),
+            is_public=is_public,
         )
         node.answers.network, node.answers.publish = "street", "tcp://127.0.0.1:9"
         try:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import zmq
 
-from ledger_core import Policy
+from ledger_core import KeyPair, Policy
 from tangleway.node import LedgerClient
 from tangleway.node.protocol import Socket, client_socket, connect
 from tangleway.node.server import AdmissionQueue, Node
@@ -29,9 +29,13 @@ class Served:
     node: Node
     server: Server
 
-    def client(self, *, timeout_s: float = PATIENCE_S) -> LedgerClient:
+    def client(
+        self, *, timeout_s: float = PATIENCE_S, key_pair: KeyPair | None = None
+    ) -> LedgerClient:
         """Return a client of the node."""
-        return LedgerClient(self.endpoint, node_key=NODE_PAIR.public_key, timeout_s=timeout_s)
+        return LedgerClient(
+            self.endpoint, node_key=NODE_PAIR.public_key, timeout_s=timeout_s, key_pair=key_pair
+        )
 
 
 @asynccontextmanager
@@ -42,6 +46,7 @@ async def serving(
     admission: AdmissionQueue | None = None,
     policy: Policy | None = None,
     limits: LimitSettings | None = None,
+    is_public: bool = True,
 ) -> AsyncIterator[Served]:
     """Serve the street's ledger as long as the block lasts."""
     async with opened(path, HandClock(), window=1_000) as state:
@@ -54,15 +59,18 @@ async def serving(
             clock=HandClock(),
             random=random.Random(1),
             limits=AdmissionLimits(state.ledger, limits) if limits else None,
+            is_public=is_public,
         )
         server = Server(node, state.index, key_pair=NODE_PAIR)
         try:
             requests, events = server.bind(endpoint, "tcp://127.0.0.1:*")
             node.answers.network, node.answers.publish = "street", events
             task = asyncio.create_task(server.serve())
-            yield Served(requests, events, node, server)
-            server.stop()
-            await task
+            try:
+                yield Served(requests, events, node, server)
+            finally:  # Closing a server that still runs would hang, and hide the test's failure.
+                server.stop()
+                await task
         finally:
             server.close()
             stack.close()

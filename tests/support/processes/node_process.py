@@ -102,7 +102,10 @@ class NodeSite:
     def client(self, *, timeout_s: float = END_S) -> LedgerClient:
         """Return a client of the node."""
         return LedgerClient(
-            self.ready["endpoint"], node_key=NODE_PAIR.public_key, timeout_s=timeout_s
+            self.ready["endpoint"],
+            node_key=NODE_PAIR.public_key,
+            timeout_s=timeout_s,
+            key_pair=NODE_PAIR,
         )
 
     def pay(

@@ -70,6 +70,8 @@ class MemoryLedger:
     submitted: list[bytes] = field(default_factory=list)
     final_size: int | None = None
     pruned: set[bytes] = field(default_factory=set)
+    first: int = 0
+    """The first position that a pruning node has kept."""
 
     def __post_init__(self) -> None:
         """Begin the ledger."""

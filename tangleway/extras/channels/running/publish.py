@@ -75,7 +75,9 @@ async def run_publisher(publisher_on: Callable[..., Publisher], options: Publish
 
         await stack.enter_async_context(publisher)
         if (node := options.node) is not None:
-            ledger = await stack.enter_async_context(LedgerClient(node.endpoint, node_key=node.key))
+            ledger = await stack.enter_async_context(
+                LedgerClient(node.endpoint, node_key=node.key, key_pair=options.key_pair)
+            )
             commitments = await stack.enter_async_context(
                 witnessed(
                     publisher,

@@ -206,6 +206,7 @@ class _Trial:
                         publish=site.publish,
                         node_key=site.node_key,
                         timeout_s=timeout_s,
+                        key_pair=site.node_key_pair,  # The witness reads everything.
                     )
                 )
 

@@ -215,7 +215,7 @@ async def test_unresponsive_node_is_retried_and_reported_as_busy_or_stopped() ->
             asked.append(decode_request(silent.recv_multipart()[1]))
     finally:
         context.destroy(linger=0)
-    assert asked == [AskInfo(request=1)] * 2, "it was asked again"
+    assert asked == [AskInfo(request=1, knows_privacy=True)] * 2, "it was asked again"
 
 
 @pytest.mark.heavy
