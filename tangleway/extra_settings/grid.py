@@ -79,8 +79,8 @@ class FeederSettings(AgentSettings, frozen=True, kw_only=True, forbid_unknown_fi
     limit_format: PowerOptions = PowerOptions()
     """Likewise for `limit_topic`."""
     failsafe_w: Watts | None = None
-    """The highest limit while `limit_topic` is silent or unreadable. With None, sites then get only
-    their minimum. [W]"""
+    """The highest limit while `limit_topic` is silent or unreadable. Without it, sites then get
+    only their minimum. [W]"""
     load_topic: str | None = None
     """Topic on which a meter publishes the current total load, for display only. [W]"""
     load_format: PowerOptions = PowerOptions()

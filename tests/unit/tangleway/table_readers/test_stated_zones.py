@@ -1,8 +1,10 @@
 """Sessions follow the same rule for time zones as prices and meter files."""
 
+import random
+
 import pytest
 
-from tangleway.table_readers import read_sessions, sessions_in_utc
+from tangleway.table_readers import PlaceClock, read_sessions, sessions_in_utc, stated_zone
 from tangleway.table_readers.errors import PastFileError
 
 NOON_S = 1_783_684_800  # 2026-07-10 12:00 UTC
@@ -36,3 +38,38 @@ def test_energies_that_differ_from_most_meter_readings_are_reported():
     past = read_sessions("\n".join(("Start,End,kWh,Meter start (kWh),Meter end (kWh)", *rows)))
 
     assert any("in 4 sessions, the energy differs" in note for note in past.notes)
+
+
+def test_any_text_gives_a_real_zone_or_none():
+    chance = random.Random(1)
+    pieces = [
+        "UTC",
+        "GMT",
+        "CET",
+        "EST",
+        "+",
+        "-",
+        "/",
+        "(",
+        ")",
+        ":",
+        "1",
+        "05",
+        "30",
+        "14",
+        "99",
+        "Europe",
+        "Vienna",
+        "Etc",
+        "..",
+        "Z",
+        "tz",
+        "local",
+    ]
+    for _ in range(300):
+        texts = ["".join(chance.choices([*pieces, " "], k=chance.randrange(7))) for _ in range(4)]
+        found = stated_zone(
+            texts[0], columns=[(chance.choice(["tz", ""]), texts[1:3])], title=texts[3]
+        )
+
+        assert abs(PlaceClock(found.name).shown_s(NOON_S) - NOON_S) <= 14 * 3_600, texts

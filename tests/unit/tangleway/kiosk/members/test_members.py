@@ -254,6 +254,8 @@ async def test_members_charges_share_one_monthly_limit_in_the_billing_time_zone(
         assert await payments.balance(payer) == 8 * TOKEN
         await payments.refund("b", TOKEN)
         assert await payments.balance(payer) == 9 * TOKEN
+        (tmp_path / "members.csv").write_text("AN NA,04AABB01,,10")
+        assert list((await payments.allowance("04AABB01")).values()) == [9 * TOKEN]
         await payments.forget("a")
     finally:
         await journal.close()
