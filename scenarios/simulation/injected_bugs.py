@@ -52,9 +52,8 @@ from tangleway.negotiation import (
 )
 from tangleway.node.cosigning import OldCopyGuard
 from tangleway.node.log import PrunedIds
-from tangleway.node.server import late_vouchers
+from tangleway.node.server import SubmissionPiece, late_vouchers
 from tangleway.node.server.late_vouchers import LateVouchers
-from tangleway.node.server.submission import SubmissionPiece
 from tangleway.node.snapshots import SnapshotManager
 from tangleway.node.validator import LedgerJudge
 from tangleway.runtime import Wallet

@@ -4,4 +4,4 @@ from .announcer import Announcer as Announcer
 from .node import Node as Node
 from .payees import Payees as Payees
 from .server import run_node as run_node
-from .submission import PendingSubmission as PendingSubmission
+from .submission import PendingSubmission as PendingSubmission, SubmissionPiece as SubmissionPiece
