@@ -55,7 +55,7 @@ async def test_e_cash_car_reveals_its_identity_to_neither_broker_nor_node(
     assert received == "seen"
     assert not [keys for keys in asked.values() if keys & trips and keys - trips]
     for client, keys in asked.items():  # Only the connection of its own account uses its key.
-        assert (client._key_pair is None) == bool(keys & trips)
+        assert (client._key_pair.public_key not in keys) == bool(keys & trips)
 
 
 async def test_card_buyer_without_e_cash_connects_to_the_node_with_its_own_key(
