@@ -9,6 +9,7 @@ import structlog
 from msgspec.structs import replace
 
 from tangleway.alerts.alert import Alert
+from tangleway.alerts.impersonal import for_strangers
 from tangleway.alerts.metric import alert_metric
 from tangleway.dashboard.model import Model, advance, may_last
 from tangleway.runtime import Clock, run_until_first_done
@@ -82,7 +83,7 @@ def serving_metrics(bind: str, services: Iterable[AlertService]) -> Iterator[Non
             "Present alerts: cause and remedy.",
             labels=["who", "about", "reason"],
         )
-        alerts = [each for service in services for each in service.alerts()]
+        alerts = [for_strangers(each) for service in services for each in service.alerts()]
         for labels in {(each.subject, each.about or each.code, each.problem) for each in alerts}:
             faults.add_metric(labels, 1)
         return [faults, alert_metric(alerts, has_subjects=True)]
