@@ -187,7 +187,10 @@ class LedgerChecks:
         """Return whether the node has deleted the records that show what closed a hold."""
         while True:
             with contextlib.suppress(UnavailableError):
-                return isinstance(await self._questions.hold(hold), Forgotten)
+                if isinstance(await self._questions.hold(hold), Found):
+                    return False
+                # `LedgerPort.hold` is also None for a pruned hold, so ask for its record.
+                return isinstance(await self._questions.transaction(hold), Forgotten)
             await self.clock.sleep(ASK_AGAIN_S)
 
     async def collect(self, signed: bytes) -> SubmissionOutcome:

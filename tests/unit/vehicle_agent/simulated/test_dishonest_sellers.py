@@ -5,6 +5,7 @@ from contextlib import AsyncExitStack
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from tangleway.negotiation import Body, Cancel, Service
 from tangleway.negotiation.messages import PAY_LATER
@@ -36,7 +37,8 @@ class LetsOutOnAPromise(ScriptedSeller):
         if buyer.call.stay is None:
             return self.terms(buyer, tariff(time=600), amount_max=700, time_s_max=3_600)
         known = buyer.counter.tariff.maximum if buyer.counter else None
-        return self.terms(buyer, tariff(flat=known or 3_000), amount_max=known or 3_000)
+        terms = self.terms(buyer, tariff(flat=known or 3_000), amount_max=known or 3_000)
+        return replace(terms, place=buyer.call.needs.place or terms.place)
 
     def accepted(self, buyer: Dialogue) -> Body | None:
         """Let the car out on its promise, once."""
