@@ -192,8 +192,8 @@ class BarrierRequests:
         if car.is_at_barrier or car.plate_checksum is None:
             return refusal
 
-        # The car does not know where it is. A checksum counts only if its plate is not recorded.
+        # The car does not know where it is. Its own word counts only if its plate is not recorded.
         sightings = self._barriers.exit_cameras.sightings()
-        checksums = {checksum for each in sightings for checksum in each.checksums}
+        is_seen = any(car.plate_mark in each.marks for each in sightings)
         lacks_plate = parked is None or parked.plate is None
-        return None if lacks_plate and car.plate_checksum in checksums else NOT_FIRST
+        return None if lacks_plate and is_seen else NOT_FIRST

@@ -74,7 +74,8 @@ class SiteBarriers:
 
     def _cameras_of(self, gate: GateDriver, barriers: dict[str, BarrierSettings]) -> Cameras:
         gates = barriers_of(gate, next(iter(barriers)))
-        return Cameras(barriers, gates, self._site.ports, now_us=self._site.now_us)
+        site = self._site
+        return Cameras(barriers, gates, site.ports, seller=site.settings.name, now_us=site.now_us)
 
     def _new_way_in(self) -> WayIn:
         return WayIn(

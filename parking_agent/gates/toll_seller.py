@@ -230,7 +230,9 @@ class TollGateSeller(TollSeller):
         # No plate is saved here, so their key need not be secret.
         keyed = dataclasses.replace(ports, secret=account)
         now_us = ports.clock.now_us
-        self._cameras = Cameras({BARRIER: settings.gate}, self.gates, keyed, now_us=now_us)
+        self._cameras = Cameras(
+            {BARRIER: settings.gate}, self.gates, keyed, seller=settings.name, now_us=now_us
+        )
         self._first_car = FirstCarCheck(
             self._driver, self._cameras, clock=ports.clock, now_us=now_us
         )

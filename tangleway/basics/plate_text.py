@@ -44,11 +44,17 @@ def spellings(text: str) -> set[str]:
 
 
 def plate_checksum(text: str) -> int:
-    """Return one byte that tells the cars of a queue apart, but identifies none of them."""
+    """Return one byte made from a plate, for barriers that compare no `barrier_hash`."""
     return crc32(plate_letters(text).encode()) % 256
 
 
 def plate_hash(text: str, *, payer: bytes, at_us: int) -> bytes:
     """Return the hash by which a gantry finds a payer's plate. It differs for each crossing."""
     words = f"tangleway plate 1 {payer.hex()} {at_us} {plate_letters(text)}"
+    return sha256(words.encode()).digest()[:PLATE_HASH_SIZE]
+
+
+def barrier_hash(text: str, *, seller: str) -> bytes:
+    """Return the hash by which a barrier recognises a plate. It differs for each seller's name."""
+    words = f"tangleway barrier 1 {seller} {plate_letters(text)}"
     return sha256(words.encode()).digest()[:PLATE_HASH_SIZE]

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from tangleway.basics.plate_text import plate_checksum
 from tests.cars.road import AT_M, HOUR_PRICE, KWH_PRICE, TOLL, entry_of, place, trip
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait
 
@@ -310,3 +311,26 @@ async def test_plate_read_as_greek_lookalike_letters_still_matches_the_car(road,
     anna.plate = "\u0399\u039a\u03a51234"  # Only the camera sees this text.
     await anna.pass_barrier("bridge")
     assert road.earned("bridge") == TOLL
+
+
+@pytest.mark.heavy
+@trip
+@pytest.mark.parametrize("barrier", ["bridge", "entry"])
+async def test_car_does_not_pay_for_a_stranger_whose_plate_has_the_same_checksum(road, barrier):
+    await road.toll_gate()
+    await road.car_park()
+    anna, lane = await road.car(), road.lanes[barrier]
+    plates = (f"F-RE {number}" for number in range(9_999))
+    twin = next(each for each in plates if plate_checksum(each) == plate_checksum(anna.plate))
+    anna.at_m = AT_M[barrier] - 100
+    lane.queue.append(twin)
+    lane.show(twin)
+    passing = road.beside(anna.pass_barrier(barrier))
+    await wait(40)
+    assert lane.openings == 0
+
+    lane.queue.remove(twin)
+    lane.show(None)
+    await wait(1)
+    await passing
+    assert lane.openings == 1

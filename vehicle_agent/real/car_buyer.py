@@ -13,6 +13,7 @@ from typing import NamedTuple, Self
 import msgspec
 
 from ledger_core import TOKEN, RefusedError, format_cost
+from tangleway.basics.plate_text import barrier_hash
 from tangleway.buying import (
     SOLD_BY,
     CardBuyer,
@@ -81,6 +82,8 @@ class CarBuyer(CardBuyer):
 
     _budget: CarBudget | None = None
     _has_own_visit = False
+    plate = ""
+    """The car's number plate; empty if it is unknown."""
 
     @cached_property
     def toll_adverts(self) -> SavedTollAdverts:
@@ -130,6 +133,18 @@ class CarBuyer(CardBuyer):
             raise
         self._unanswered.pop(name, None)
         return offer
+
+    async def _request_offer(
+        self, order: PurchaseOrder, advert: Advert, *, stay: bytes | None
+    ) -> BuyerSession:
+        """Add the plate's hash for a barrier whose camera reads the plate anyway."""
+        car = order.car
+        asks_barrier = car is not None and (car.is_at_barrier or car.plate_checksum is not None)
+        if car and asks_barrier and self.plate and advert.details.get("camera_decides"):
+            hashed = barrier_hash(self.plate, seller=advert.agent)
+            car = msgspec.structs.replace(car, barrier_hash=hashed)
+            order = msgspec.structs.replace(order, car=car)
+        return await super()._request_offer(order, advert, stay=stay)
 
     def silent_sellers(self, *, for_s: float) -> set[str]:
         """Return the sellers that have long sent nothing in a purchase, or answered no request."""

@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from ledger_core import TOKEN
+from tangleway.basics.plate_text import barrier_hash
 from tangleway.negotiation import CarDetails, Cause
 from tests.unit.vehicle_agent.real.scripted_sellers import (
     SILENT,
@@ -32,8 +33,9 @@ def test_moving_car_polls_barriers_with_a_plate_camera_within_its_range(
     car.start()
     car.drive(at_m, every_s=14)
     assert (gate.asked_s, car.trouble) == (asked_s, None)
+    hashed = barrier_hash(car.agent.settings.plate, seller="bridge")
     assert {each.car for each in gate.requests} == {
-        CarDetails(plate_checksum=car.agent.places.checksum)
+        CarDetails(plate_checksum=car.agent.places.checksum, barrier_hash=hashed)
     }
 
 
