@@ -9,12 +9,12 @@ from functools import partial
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from parking_agent.car_parks.bays import Bay
 from parking_agent.car_parks.billing import StayBilling
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.car_parks.stays import LostTicket, ParkedCar, Passback
 from parking_agent.car_parks.way_in import STRANGER_S
 from parking_agent.car_parks.way_out import ExitPorts, WayOut
+from parking_agent.passes.barrier import DRIVE_OFF_S
 from parking_agent.plates import Plate
 
 BAY_LEFT_S = 10

@@ -9,10 +9,10 @@ from ledger_core import SUPPLY_MAX
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from parking_agent.barriers import SENSOR_POLL_INTERVAL_S, reports_open, vehicle_seen
 from parking_agent.car_parks.departures import Departures
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S, MISSED_MAX
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.car_parks.stays import ParkedCar
+from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX
 from tangleway.negotiation import Cause
 
 WAIT_MAX_S = S_PER_HOUR

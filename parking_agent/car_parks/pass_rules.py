@@ -12,14 +12,8 @@ mixed up or not read at all, and a driver who has paid must still get out. So ot
 from ledger_core.units import US_PER_S
 from parking_agent.cameras import READ_S, Sighting
 from parking_agent.car_parks.stays import ParkedCar, StayBook
+from parking_agent.passes.lane import NEXT_DRIVER_S, OPENINGS_MAX
 from parking_agent.plates import Plate
-
-NEXT_DRIVER_S = 20.0
-"""How long a driver needs to pay at the exit. A vehicle that may not be the car that has paid waits
-for this time, in which its own driver can pay. [real s]"""
-
-OPENINGS_MAX = 5
-"""How often the exit opens for a stay's own car after one payment."""
 
 
 class PassRules:

@@ -16,12 +16,12 @@ from parking_agent.barriers import (
     wiring_alert,
 )
 from parking_agent.cameras import Cameras
-from parking_agent.car_parks.exit_barrier import ExitBarrier
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.pass_rules import PassRules
 from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.car_parks.way_in import WayIn
 from parking_agent.drivers import GateDriver
+from parking_agent.passes.barrier import PassBarrier
 from parking_agent.settings import ENTRY, EXIT, BarrierSettings
 from parking_agent.stuck_cars import StuckCars
 from tangleway.alerts.faults import Faults
@@ -87,8 +87,8 @@ class SiteBarriers:
             open_entry=self.open_entry,
         )
 
-    def _new_exit_barrier(self) -> ExitBarrier:
-        return ExitBarrier(
+    def _new_exit_barrier(self) -> PassBarrier[ParkedCar]:
+        return PassBarrier(
             now_us=self._site.now_us,
             detects_vehicle=lambda lane: vehicle_seen(self.gates.get(lane, self.exit)),
             reports_open=lambda: reports_open(self.exit),

@@ -3,9 +3,9 @@
 import pytest
 
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S, MISSED_MAX
 from parking_agent.operator_console import ParkingByHand
 from parking_agent.parking_seller import ParkingSeller
+from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs
 from tests.parking import bench
 from tests.parking.real_cars import (

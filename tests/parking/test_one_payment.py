@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
-from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
+from parking_agent.passes.barrier import DRIVE_OFF_S
+from parking_agent.passes.lane import NEXT_DRIVER_S
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs, State
 from tangleway.runtime import end_tasks
 from tangleway.runtime.clock import pass_turns

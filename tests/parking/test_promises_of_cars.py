@@ -2,7 +2,7 @@
 
 import pytest
 
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
+from parking_agent.passes.barrier import DRIVE_OFF_S
 from tangleway.negotiation import PAID_LATER, UNKNOWN_STAY, WAY_IS_FREE, Needs
 from tangleway.negotiation.messages import PAY_LATER
 from tests.parking import bench

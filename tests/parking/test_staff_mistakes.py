@@ -3,10 +3,10 @@
 import pytest
 
 from parking_agent.car_parks.departures import SAID_LEFT_KEPT_S
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
-from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
 from parking_agent.operator_commands import Verb
 from parking_agent.parking_by_hand import ParkingByHand
+from parking_agent.passes.barrier import DRIVE_OFF_S
+from parking_agent.passes.lane import NEXT_DRIVER_S
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, CarDetails, Needs
 from tests.parking.real_cars import DRIVE_S, EXITS, INSIDE, Car, debtor, fee, unknown_exit
 

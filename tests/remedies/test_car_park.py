@@ -12,10 +12,10 @@ import msgspec
 import pytest
 import structlog
 
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.car_parks.outages import QUEUE_REPORTED_S
 from parking_agent.operator_commands import Reply
 from parking_agent.operator_console import OperatorConsole, ParkingByHand
+from parking_agent.passes.barrier import DRIVE_OFF_S
 from tangleway.cli import gate_orders
 from tangleway.runtime import MemoryJournal
 from tests.parking.real_cars import DRIVE_S, Car, RealPark, debtor

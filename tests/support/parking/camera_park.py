@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from parking_agent import BarrierSettings, SensorSetup
 from parking_agent.cameras import APPROACH_S, PASS_S
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
+from parking_agent.passes.barrier import DRIVE_OFF_S
 from parking_agent.settings import CameraSettings
 from tangleway.negotiation import Needs, State, Terms
 from tangleway.negotiation.messages import ENTRY_OPENS

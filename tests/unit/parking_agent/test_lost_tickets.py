@@ -7,9 +7,9 @@ import pytest
 from parking_agent import BarrierSettings, Position
 from parking_agent.cameras import READ_S
 from parking_agent.car_parks.lost_tickets import NO_CAR_AT_EXIT
-from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
 from parking_agent.car_parks.stays import NOT_ENTERED, Passback
 from parking_agent.errors import PassbackError
+from parking_agent.passes.lane import NEXT_DRIVER_S
 from tangleway.negotiation import (
     WAY_IS_FREE,
     Cfp,

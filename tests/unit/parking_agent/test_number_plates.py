@@ -10,13 +10,13 @@ from structlog.testing import capture_logs
 from ledger_core import InputError
 from parking_agent import BarrierSettings
 from parking_agent.cameras import PASS_S, READ_S, UNREAD_MAX, WAIT_S
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S, MISSED_MAX
-from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
 from parking_agent.car_parks.stays import Passback
 from parking_agent.car_parks.way_in import STRANGER_S
 from parking_agent.car_parks.way_out import TOO_SLOW_S
 from parking_agent.errors import PassbackError
 from parking_agent.operator_console import ParkingByHand
+from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX
+from parking_agent.passes.lane import NEXT_DRIVER_S
 from parking_agent.plates import Plate
 from tangleway.negotiation import WAY_IS_FREE, State, Usage
 from tangleway.runtime import DeliveryOverError, DriverSilentError, MemoryJournal

@@ -10,7 +10,7 @@ import pytest
 from ledger_core.units import US_PER_S
 from parking_agent import ParkingPricing
 from parking_agent.car_parks.billing import PAY_WITHIN_S
-from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
+from parking_agent.passes.lane import NEXT_DRIVER_S
 from tangleway.negotiation import WAY_IS_FREE, Needs, Service, State, Terms, Usage
 from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import DeliveryOverError, DriverSilentError, MemoryJournal

@@ -10,7 +10,7 @@ import pytest
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from parking_agent import ParkingPricing
-from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
+from parking_agent.passes.lane import NEXT_DRIVER_S
 from tangleway.buying import OfferRefusedError
 from tangleway.negotiation import Tariff
 from tests.support.kiosk.parked_visitors import (

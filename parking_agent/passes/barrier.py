@@ -1,17 +1,20 @@
-"""The exit's barrier and sensor: whether the exit is open, and which vehicle stands before it."""
+"""A barrier that opens for passes: whether it is open, and which vehicle stands before it."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
+from typing import Generic, TypeVar
 
 from ledger_core.units import US_PER_S
 from parking_agent.cameras import Cameras
-from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.plates import Plate
 from tangleway.alerts.kinds.barriers import SENSOR_FAULT, SENSOR_STUCK
 from tangleway.alerts.problem import Problem
 
+HolderT = TypeVar("HolderT")
+"""The record of a car that can have a pass."""
+
 DRIVE_OFF_S = 10.0
-"""How long after the end of the exit's opening time its sensor may still detect a car that gets
+"""How long after the end of a barrier's opening time its sensor may still detect a car that gets
 through: barriers close slowly, and sensors with a radio link report late. [real s]"""
 
 TRAILER_GAP_S = 2.0
@@ -24,26 +27,26 @@ ignored until its value changes."""
 
 
 @dataclass(kw_only=True)
-class DetectedVehicle:
+class DetectedVehicle(Generic[HolderT]):
     """The vehicle that the sensor detects. Cars in a tight queue look like one vehicle."""
 
     waits_since_us: int
-    """When it has come, or the exit has last opened for it. [µs since 1970]"""
+    """When it has come, or the barrier has last opened for it. [µs since 1970]"""
     lane: str = ""
     """The lane that has opened for it; empty before that, and if no camera tells lanes apart."""
-    car: ParkedCar | None = None
+    car: HolderT | None = None
     """The only car that has its plate; None if there is no such car."""
     may_be_counted: bool = False
-    """Whether it may belong to the latest recorded exit; see `ExitBarrier.same_car_by_us`."""
+    """Whether it may belong to the latest recorded passage; see `PassBarrier.same_car_by_us`."""
     has_had_opening: bool = False
     can_pass: bool | None = False
-    """Whether the exit was open when the sensor has last detected it; None if its opening time was
-    over, and the barrier cannot tell."""
+    """Whether the barrier was open when the sensor has last detected it; None if its opening time
+    was over, and the barrier cannot tell."""
 
 
 @dataclass(kw_only=True, eq=False)
-class ExitBarrier:
-    """The lanes of a car park's exit, as one barrier with one sensor."""
+class PassBarrier(Generic[HolderT]):
+    """A toll gate, or the lanes of a car park's exit, as one barrier with one sensor."""
 
     now_us: Callable[[], int]
     """Returns the current time, which advances steadily. [µs since 1970]"""
@@ -57,9 +60,9 @@ class ExitBarrier:
     cameras: Cameras
     """Tell which cars the vehicles are."""
     pulse_us: int
-    """How long the exit stays open. [µs]"""
+    """How long the barrier stays open. [µs]"""
 
-    vehicle: DetectedVehicle | None = field(default=None, init=False)
+    vehicle: DetectedVehicle[HolderT] | None = field(default=None, init=False)
     closes_us: int = field(default=0, init=False)
     """The end of the latest opening time for a pass. [µs since 1970]"""
     same_car_by_us: int = field(default=0, init=False)
@@ -68,17 +71,17 @@ class ExitBarrier:
     opened_lane: str = field(default="", init=False)
     """The lane of the latest opening; empty if the sensors have chosen it."""
     refused_us: int | None = field(default=None, init=False)
-    """When a driver who has paid was last refused an opening; None if the exit has opened or become
-    empty since. [µs since 1970]"""
+    """When a driver who has paid was last refused an opening; None if the barrier has opened, or the
+    lane has been empty, since. [µs since 1970]"""
     has_working_sensor: bool = field(default=False, init=False)
     """Whether the sensor has answered the latest request, and is not ignored."""
     unseen_openings: list[bytes] = field(default_factory=list, init=False)
-    """The stay of each opening since the sensor's value last changed; see `MISSED_MAX`."""
+    """The pass of each opening since the sensor's value last changed; see `MISSED_MAX`."""
     _sensor_value: bool | None = field(default=None, init=False)
     """The sensor's latest value; None if it has never had one."""
 
     async def read_sensor(self) -> bool | None:
-        """Return whether a vehicle is at the exit; None if there is no working sensor.
+        """Return whether a vehicle is at the barrier; None if there is no working sensor.
 
         While a vehicle drives through one lane, the others are ignored.
         """
@@ -94,7 +97,7 @@ class ExitBarrier:
         self.has_working_sensor = value is not None and not self.fault
         return value if self.has_working_sensor else None
 
-    def follow_vehicle(self) -> DetectedVehicle:
+    def follow_vehicle(self) -> DetectedVehicle[HolderT]:
         """Return the vehicle that the sensor detects now."""
         if self.vehicle is None:
             now_us = self.now_us()
@@ -107,7 +110,7 @@ class ExitBarrier:
         """Open a lane for the car with a plate.
 
         Raises:
-            DriverError: The exit does not open.
+            DriverError: The barrier does not open.
         """
         await self.open_lane(lane)
         self.cameras.note_opening(lane, plate)
@@ -120,18 +123,14 @@ class ExitBarrier:
         """Whether the latest opening time still lasts."""
         return self.now_us() <= self.closes_us
 
-    def is_open_for(self, parked: ParkedCar) -> bool:
-        """Return whether the time of a car's latest opening still lasts."""
-        return self.now_us() <= parked.left_us + self.pulse_us
-
     @property
     def has_just_opened(self) -> bool:
-        """Whether the exit has opened so recently that a car may still be driving through."""
+        """Whether the barrier has opened so recently that a car may still be driving through."""
         return self.now_us() <= self.closes_us + DRIVE_OFF_S * US_PER_S
 
     @property
     def can_cars_pass(self) -> bool:
-        """Whether the sensor may still see a vehicle go through the exit."""
+        """Whether the sensor may still see a vehicle go through the barrier."""
         if self._sensor_value is None:
             return False
         return self.has_just_opened or (self.vehicle is not None and bool(self.vehicle.can_pass))
