@@ -87,8 +87,11 @@ class ParkingByHand:
         if named_car and len(seen) == 1 and seen[0] is not named_car and not seen[0].is_out:
             await self._backend.note_unknown_exit(seen[0])  # Staff have named another car.
         if parked := named_car or self._guess_car():
+            is_seen = len(seen) == 1
+            # A car that has probably left before does not explain this exit, too.
+            stay = parked.stay if is_seen or not parked.is_out else b""
             text = await self._end_stay(parked, is_let_out=True)
-            await self._backend.note_exit_by_hand(parked.stay, is_seen=len(seen) == 1)
+            await self._backend.note_exit_by_hand(stay, is_seen=is_seen)
             return text
         if not self._backend.cars:
             return "no cars are listed as inside, so no parking session has ended"

@@ -88,18 +88,19 @@ class Departures:
         await self._site.save_all([parked])
 
     async def note_exit_by_hand(self, stay: bytes, *, is_seen: bool = False) -> None:
-        """Record an exit that staff have opened. Drivers are asked about it.
-
-        It is listed only if the named car turns out to be inside: another car's bill may then run.
+        """Record an exit that staff have opened.
 
         Args:
             stay: The car that staff have named, which may be wrong; empty if it is unknown.
-            is_seen: Whether a camera has shown which car leaves, so that nothing is left to check.
+            is_seen: Whether a camera has shown which car leaves. Otherwise it may have been any
+                car, whose bill would then run on, so the exit is listed, and drivers are asked.
         """
         now_us = self._site.now_us()
-        self._site.staff_list.add_exit(now_us, stay=stay)
-        if is_seen or not stay or not self._site.cars:
+        if is_seen:
+            self._site.staff_list.add_exit(now_us, stay=stay)
             self._site.staff_list.dismiss(now_us)
+        else:
+            self._site.staff_list.add_exit_by_hand(now_us, named=stay)
         await self._site.save_all()
 
     @property
@@ -345,19 +346,27 @@ class Departures:
         if parked.is_marked_gone:
             self.resume_marked(parked)
         elif parked.said_left_us is not None and not parked.promised:
-            parked.note_still_inside()
+            self._note_still_inside(parked)
             self._site.start_task(self._site.save_all([parked]))
             self._site.log.info("a car is still inside after all", bay=parked.bay)
 
     def resume_marked(self, parked: ParkedCar) -> None:
         """Continue the stay of a car that was marked as gone, with the pass that it had."""
         now_us = self._site.now_us()
-        parked.note_still_inside()
+        self._note_still_inside(parked)
         parked.seen_inside_us = now_us
         self.resume_if_presumed_gone(parked)
         if parked.revoked_exit_by_us > now_us:
             parked.note_pass(until_us=parked.revoked_exit_by_us)
             self.way_out.resume(parked)
+
+    def _note_still_inside(self, parked: ParkedCar) -> None:
+        """Take back that a car has left. The caller saves it with the site."""
+        # An empty car park does not save that it is online. A restart would take the time since
+        # then for an outage, and so waive this car's debt, and drop its line from the list.
+        if not (self._site.cars or self._site.presumed_gone):
+            self._site.stays.site.online_us = self._site.now_us()
+        parked.note_still_inside()
 
     def _note_plate_at_exit(self, parked: ParkedCar) -> None:
         if not parked.is_marked_gone:  # Staff may be letting it out: see `_note_cars_at_exit`.

@@ -9,7 +9,8 @@ used a second opening or a lost ticket. That stops nobody's bill. Its stay ends 
   or is a day overdue. That frees its bay, and ends its bill.
 
 In each case, the stay resumes if the car appears, and it pays for all of its time. A line without a
-car is only a warning: staff can *dismiss* it, which ends no stay.
+car is only a warning: staff can *dismiss* it, which ends no stay. An exit that staff have opened
+has such a line, unless a camera has recognised its car, while a car inside may have used it.
 """
 
 from collections.abc import Iterable
@@ -28,6 +29,7 @@ EXITS_MAX = 100
 _UNPAID_EXIT = "a car has left without ending a parking session"
 _PAID_EXIT = "a car left on a lost ticket: end and refund its session"
 """Only the session of a car that a camera knows is ended and refunded automatically."""
+_EXIT_BY_HAND = "staff have let a car out: check that the right session has ended"
 
 
 class ToCheck(msgspec.Struct, frozen=True, kw_only=True):
@@ -56,6 +58,10 @@ class StaffList:
         """Record an unknown exit; see `UnknownExit`."""
         self._exits = [*self._exits, UnknownExit(at_us=at_us, is_paid=is_paid, stay=stay)]
 
+    def add_exit_by_hand(self, at_us: int, *, named: bytes) -> None:
+        """Record an exit that staff have opened for a car that no camera has recognised."""
+        self._exits = [*self._exits, UnknownExit(at_us=at_us, is_by_hand=True, named=named)]
+
     def exit_of(self, parked: ParkedCar) -> UnknownExit | None:
         """Return the earliest unknown exit that may have been this car's."""
         own = (each for each in self._exits if each.stay == parked.stay)
@@ -77,6 +83,9 @@ class StaffList:
         for each in self._exits:
             if each.stay == parked.stay:
                 each.stay = b""
+            if each.named == parked.stay:
+                each.named = b""
+                self._stays.site.dismissed_us.discard(each.at_us)
 
     def note_gone(self, parked: ParkedCar) -> None:
         """Take an unknown exit for that of a car which staff have not found inside."""
@@ -117,15 +126,21 @@ class StaffList:
             )
             for at_us in self._stays.site.strangers_us
         ]
+        cars = {
+            each.stay: _line(each, each.paid_until_us, "has not paid since") for each in overdue
+        }
         for each in self._exits:
-            if not each.stay:
+            if each.is_by_hand and not each.stay:
+                possible = [it for it in self._stays if self._may_have_left_at(it, each.at_us)]
+                if len(possible) == 1 and not each.named:
+                    cars[possible[0].stay] = _line(possible[0], each.at_us, "may have left")
+                elif possible:
+                    lines.append(ToCheck(at_us=each.at_us, text=_EXIT_BY_HAND))
+            elif not each.stay:
                 text = _PAID_EXIT if each.is_paid else _UNPAID_EXIT
                 lines.append(ToCheck(at_us=each.at_us, text=text))
         lines = [each for each in lines if each.at_us not in self._stays.site.dismissed_us]
 
-        cars = {
-            each.stay: _line(each, each.paid_until_us, "has not paid since") for each in overdue
-        }
         for parked in (*self._stays, *self._stays.unconfirmed_departures):
             if parked.said_left_us is not None:
                 cars[parked.stay] = _line(parked, parked.said_left_us, "has left, says its driver")
@@ -133,6 +148,11 @@ class StaffList:
                 text = "has probably left" if parked.is_presumed_gone else "may have left"
                 cars[parked.stay] = _line(parked, parked.may_have_left_us, text)
         return sorted((*lines, *cars.values()), key=lambda each: each.at_us)
+
+    @staticmethod
+    def _may_have_left_at(parked: ParkedCar, at_us: int) -> bool:
+        is_parked = parked.is_in and parked.ticket is None
+        return is_parked and at_us >= max(parked.since_us, parked.seen_inside_us)
 
     @property
     def _exits(self) -> list[UnknownExit]:

@@ -512,6 +512,10 @@ class UnknownExit(msgspec.Struct, kw_only=True):
     """Whether it had a lost ticket, which has paid the debt of whichever car it was."""
     stay: bytes = b""
     """The stay whose car it probably was; empty if it may have been any."""
+    is_by_hand: bool = False
+    """Whether staff have opened the exit for it."""
+    named: bytes = b""
+    """The stay that staff have ended for it, perhaps wrongly; empty if it was surely another."""
 
 
 class SiteRecord(msgspec.Struct, kw_only=True):

@@ -100,7 +100,7 @@ def test_manual_exit_keeps_the_bay_taken_until_staff_name_the_car_that_left():
         text = await order(bench, Verb.OPEN, "exit")
         assert "no parking session has ended" in text
         assert (len(bench.exits), inside(bench)) == (1, (2, ["bay-1", "bay-2"]))
-        assert (bench.backend.to_check, bench.backend.faults) == ([], {})
+        assert [each.session for each in bench.backend.to_check] == [""]
         said = await order(bench, Verb.LEFT, who="bay-7")
         assert said.startswith("0 cars inside match 'bay-7': choose one of bay-")
         assert "bay-1 is free" in await order(bench, Verb.LEFT, who="bay-1")

@@ -57,7 +57,10 @@ async def test_staff_can_let_out_a_waiting_car_and_mark_another_as_gone(tmp_path
             await confirm(pilot, "ok")
             await pilot.press("escape")
             screen = await sees(app, "1 car inside 19 of 20 bays free", "not paid")
-            assert "To check" not in screen
+            assert ("has probably left" in screen, "staff have let a car" in screen) == (
+                False,
+                True,
+            )
 
             await pilot.press("7")
             await sees(app, "open exit (ok): exit opens", "left (x): the car from bay-3")

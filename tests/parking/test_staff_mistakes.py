@@ -12,6 +12,9 @@ from tests.parking.real_cars import DRIVE_S, EXITS, INSIDE, Car, debtor, fee, un
 
 ANNA, BEN = "KA-NN 100", "HH-XY 4711"
 
+BY_HAND = "staff have let a car out: check that the right session has ended"
+MAY_HAVE_LEFT = "this car may have left"
+
 SHUT_S = 3 * DRIVE_OFF_S
 """Enough for any barrier to close."""
 
@@ -47,18 +50,50 @@ async def test_car_that_staff_took_for_gone_pays_for_all_its_time_and_gets_out(
     assert (park.backend.cars, lines(park)) == ((), [])
 
 
-async def test_exit_by_hand_is_listed_once_the_named_car_turns_out_to_be_inside(start):
+async def test_exit_by_hand_for_the_wrong_car_is_listed_until_the_right_one_is_cleared(start):
     park = await start("relay")
     named, other = await park.enter(ANNA), await park.enter(BEN)
     await park.drive_to_exit(other)
     await staff(park).pass_by_hand("exit", named.bay)
     await park.wait(SHUT_S)
-    assert (other.is_inside, lines(park)) == (False, [])
+    await park.restart()
+    assert (other.is_inside, lines(park)) == (False, [BY_HAND])
+    await staff(park).clear_lines(Verb.DISMISS, ["all"])
+    assert lines(park) == []
 
     await park.drive_to_exit(named)
     await park.pay_to_leave(named)
+    await park.wait(SHUT_S)
+    assert [(it.bay, it.text) for it in park.backend.to_check] == [(other.bay, MAY_HAVE_LEFT)]
+    await staff(park).note_left(other.bay)
+    assert lines(park) == []
 
-    assert lines(park) == ["a car has left without ending a parking session"]
+
+@pytest.mark.parametrize(("kind", "listed"), [("relay", [BY_HAND]), ("cameras", [])])
+async def test_exit_by_hand_is_listed_while_another_car_may_have_used_it(start, kind, listed):
+    park = await start(kind)
+    named, other = await park.enter(ANNA), await park.enter(BEN)
+    await park.drive_to_exit(named)
+    await staff(park).pass_by_hand("exit", named.bay)
+    await park.wait(SHUT_S)
+    assert lines(park) == listed
+
+    await park.drive_to_exit(other)
+    await park.pay_to_leave(other)
+    await park.wait(SHUT_S)
+    assert lines(park) == []
+
+
+async def test_restart_keeps_the_debt_and_the_line_of_a_car_that_was_marked_as_gone(start):
+    park = await start("cameras")
+    car = await park.enter(ANNA)
+    await park.pay(car, park.sale_of(car), leaves=False)
+    await staff(park).note_left(car.bay)
+    await park.skip(100 * 3_600)
+    await park.drive_to_exit(car)
+    assert lines(park) == ["this car has not paid since"]
+    await park.restart()
+    assert lines(park) == ["this car has not paid since"]
 
 
 @pytest.mark.parametrize("kind", ["relay", "cameras"])
@@ -196,7 +231,7 @@ async def test_warning_returns_if_the_car_that_staff_chose_for_it_appears(start)
     assert lines(park) == ["a car has left without ending a parking session"]
 
 
-async def test_opening_the_exit_by_hand_right_after_another_car_adds_no_line(start):
+async def test_opening_the_exit_by_hand_right_after_another_car_adds_only_its_own_line(start):
     park = await start("relay")
     first, second, _ = [await park.enter(name) for name in (ANNA, BEN, "third")]
     await park.drive_to_exit(first)
@@ -205,7 +240,7 @@ async def test_opening_the_exit_by_hand_right_after_another_car_adds_no_line(sta
     await staff(park).pass_by_hand("exit", "")
     await park.wait(SHUT_S)
 
-    assert (second.is_inside, lines(park)) == (False, [])
+    assert (second.is_inside, lines(park)) == (False, [BY_HAND])
 
 
 @pytest.mark.parametrize("kind", ["relay", "position", "cameras"])
