@@ -43,6 +43,33 @@ class Cable:
                 break
         return self.check.contradiction
 
+    def pass_time(self, seconds, *, shown_wh, **reported):
+        """Let a slow meter show some energy, while the site says that power flows."""
+        self._now_s += seconds
+        self.car.say(**reported)
+        rest = dict.fromkeys(("has_begun", "time_s", "cost", "left_s"), 0)
+        power_w = 3_600 if shown_wh else 0
+        self.check.record(PurchaseProgress(energy_wh=shown_wh, power_w=power_w, **rest))
+
+
+@pytest.mark.parametrize(("is_confirmed", "contradiction"), [(False, NOT_OUR_CAR), (True, "")])
+def test_fresh_denial_ends_only_an_unconfirmed_charge_without_a_second_meter_value(
+    is_confirmed, contradiction
+):
+    cable = Cable(looks_s=60, is_confirmed=is_confirmed)
+    cable.pass_time(80, shown_wh=60)
+    cable.pass_time(10, shown_wh=60, charging=0)
+    assert cable.check.contradiction == ""
+    cable.pass_time(60, shown_wh=60, charging=0)
+    assert cable.check.contradiction == contradiction
+
+
+@pytest.mark.parametrize(("charging", "is_idle"), [(0, True), (1, False)])
+def test_cable_with_a_silent_meter_is_not_idle_while_the_car_reports_a_charge(charging, is_idle):
+    cable = Cable()
+    cable.pass_time(300, shown_wh=0, charging=charging)
+    assert cable.check.is_idle is is_idle
+
 
 @pytest.mark.parametrize(
     ("looks_s", "step_wh", "after_s"),
