@@ -236,3 +236,18 @@ async def test_charge_ends_near_to_percent_although_the_source_has_lost_the_car(
 
     assert 79 <= anna.percent <= 82.5
     assert reported(anna, "Charging at") == 1
+
+
+@trip
+@pytest.mark.parametrize(("habits", "gap"), [(TESLA, "signed out"), (ASSISTANT, "unavailable")])
+async def test_car_whose_source_loses_an_unchanged_battery_stops_near_its_target(road, habits, gap):
+    await open_site(road)
+    anna = await parked(road, None, battery_wh=200_000, first_percent=74.0, **habits)
+    await wait(30 * MINUTE)
+    anna.plug()
+    await anna.until(anna.is_charging, 20 * MINUTE)
+    await wait(anna.plan.parked_s + MINUTE)
+    anna.source.lose_car(gap)
+    assert anna.percent < 75
+    await wait(2 * HOUR)
+    assert (anna.is_charging(), 79 <= anna.percent <= 83) == (False, True)

@@ -92,7 +92,11 @@ class RequestedEnergy:
         """
         percent = self._car.last(CarValue.CHARGE)
         self._cable_wh = cable_wh
-        if percent is None or percent == self._percent:
+        if percent is None:
+            return
+        if percent == self._percent:
+            if self.expected_wh is None and self._has_lost_known_battery:
+                self._expect(percent)
             return
         if self._percent is not None:  # A first value may be an old one, which a broker has kept.
             self._first_report = self._first_report or (percent, self._cable_wh)
@@ -100,6 +104,14 @@ class RequestedEnergy:
         elif self.expected_wh is None:
             self.begin_order()
         self._percent = percent
+
+    @property
+    def _has_lost_known_battery(self) -> bool:
+        """Whether the source has lost the car, but would have reported any change until then."""
+        car = self._car
+        is_from_before_charge = car.last(CarValue.CHARGE) == self._percent_after_charge
+        is_lost = car.is_unknown(CarValue.CHARGE)
+        return is_lost and car.sends_only_changes and not is_from_before_charge
 
     def _expect(self, percent: float) -> None:
         first_percent, first_wh = self._first_report or (percent, self._cable_wh)
