@@ -140,6 +140,16 @@ class SiteBarriers:
             for each in self.exit_cameras.sightings()
         )
 
+    def correct_plate(self, parked: ParkedCar, barrier_hash: bytes) -> None:
+        """Give a stay the plate at the exit that no stay has, if its agent has sent that hash.
+
+        The entry has then misread the car. The caller saves it.
+        """
+        for each in self.exit_cameras.sightings():
+            is_unknown = each.plate and not each.is_passing and not self.rules.cars_matching(each)
+            if is_unknown and barrier_hash in each.marks:
+                parked.plate = each.plate
+
     async def open_by_hand(self, barrier: str) -> bool:
         """Open a barrier for one car on an operator's command; return whether it is an exit.
 

@@ -83,6 +83,8 @@ class TimeMeter:
             return
         car = memory.call.car
         relies_on_camera = car.is_at_barrier or car.plate_checksum is not None
+        if relies_on_camera:
+            self._barriers.correct_plate(visit.parked, car.barrier_hash)
         if relies_on_camera and memory.vouched and self._barriers.is_seen_at_exit(visit.parked):
             memory.leaves = True
             raise DeliveryOverError("the car is at the exit", why=StopReason.CABLE)

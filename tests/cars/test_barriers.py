@@ -334,3 +334,16 @@ async def test_car_does_not_pay_for_a_stranger_whose_plate_has_the_same_checksum
     await wait(1)
     await passing
     assert lane.openings == 1
+
+
+@pytest.mark.heavy
+@trip
+async def test_exit_recognises_a_car_without_a_position_whose_plate_the_entry_has_misread(road):
+    await road.car_park()
+    anna = await road.car()
+    plate, anna.plate = anna.plate, "M-AM 4177"
+    await anna.pass_barrier("entry", within_s=70)
+    anna.plate = plate
+    anna.lose_position()
+    await wait(10 * MINUTE)
+    await anna.pass_barrier("exit", within_s=20)
