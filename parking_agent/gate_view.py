@@ -19,6 +19,15 @@ UNCOLLECTED = {
 }
 """The explanation of each state of a toll that is not collected."""
 
+PASSES = {
+    "queued": "opens the gate in turn",
+    "kept": "not used yet; opens on its holder's tap, or is refunded automatically",
+    "opened": "the gate has opened, but no car was seen to pass yet",
+    "doubtful": "its car may have passed; opens on its holder's tap while the queue lasts",
+    "lent": "a car with another plate has passed; opens only for the payer's plate",
+    "unused": "expired unused; its refund is on the way",
+}
+"""The explanation of each state of a paid toll that is not used up."""
 
 UNMATCHED = "paid by phone, but settles no crossing"
 
@@ -99,6 +108,17 @@ class UncollectedView(msgspec.Struct, frozen=True, kw_only=True):
     """A key of `UNCOLLECTED`."""
 
 
+class PassView(msgspec.Struct, frozen=True, kw_only=True):
+    """A toll that is paid, and neither used up nor refunded."""
+
+    session: str
+    at_us: int
+    amount: int
+    """[base units]"""
+    state: str
+    """A key of `PASSES`."""
+
+
 class UnpaidPlates(msgspec.Struct, frozen=True, kw_only=True):
     """The crossings that a gantry's camera has seen, and that nobody has paid."""
 
@@ -147,6 +167,7 @@ class GateView(msgspec.Struct, frozen=True, kw_only=True):
     free_crossings: dict[str, int] = {}
     """The openings for a toll of 0 in the last 24 hours, by vehicle class."""
     uncollected: tuple[UncollectedView, ...] = ()
+    passes: tuple[PassView, ...] = ()
     unpaid_plates: UnpaidPlates | None = None
     """None unless it is a gantry with a camera."""
     unmatched: tuple[UnmatchedPayment, ...] = ()

@@ -28,7 +28,6 @@ from parking_agent.gantries.unpaid_crossings import (
 from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.gates.uncollected_tolls import UncollectedTolls
 from parking_agent.operator_commands import Verb
-from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing
 from parking_agent.settings import FREE_FLOW, TollSettings
 from tangleway.alerts.faults import Faults
@@ -196,7 +195,7 @@ class GantrySeller(TollGateSeller):
             await end_tasks(self._reading)
             await self._matching.camera.close()
 
-    async def _open_once(self, plate: Plate | None = None) -> None:
+    async def _open_once(self) -> None:
         """Do nothing: there is no barrier."""
 
     @property

@@ -4,9 +4,9 @@ In free flow, a car is detected, then either let through because its payment is 
 and recorded. Calling a method twice for one dialogue gives the same answer and changes nothing.
 
 The seller calls `TollGateSeller`: `offer_or_refuse`, `arrived`, `deliver` (which opens) and `free`.
-`TollGate` only records the crossings, and `TrustBook` the trusted payments. While a camera still
-sees the car that has paid last, `serve_at_barrier` opens again for free. It also serves a toll of
-0, for which there are no terms: such crossings are only counted.
+`TollGate` only records the crossings, and `TrustBook` the trusted payments. At a real barrier, a
+paid toll is a pass in its `TollLane`, and `serve_at_barrier` passes on its holder's taps. It also
+serves a toll of 0, for which there are no terms: such crossings are only counted.
 """
 
 import asyncio
@@ -25,26 +25,32 @@ from parking_agent.barrier_connections import BarrierConnections
 from parking_agent.barriers import (
     let_through,
     new_gate,
+    reports_open,
     simulate_arrival,
     simulate_departure,
+    vehicle_seen,
 )
 from parking_agent.cameras import Cameras
 from parking_agent.closures import Closure
-from parking_agent.drivers import GateDriver
+from parking_agent.drivers import GateDriver, lane_of
 from parking_agent.errors import SiteClosedError, UnknownCrossingError
 from parking_agent.first_car import FirstCarCheck
+from parking_agent.gate_view import PassView
 from parking_agent.gates.free_crossings import add_free_crossing, free_crossings
 from parking_agent.gates.node_watch import NodeWatch
+from parking_agent.gates.toll_lane import TollLane
+from parking_agent.gates.toll_passes import TollPass
 from parking_agent.gates.trust_book import TrustBook
 from parking_agent.held_open import HeldOpen
 from parking_agent.operator_commands import Verb, check_barrier
-from parking_agent.plates import Plate
+from parking_agent.passes.barrier import PassBarrier
 from parking_agent.policy import TollPricing, toll_limits, toll_tariff
 from parking_agent.settings import TollSettings
 from parking_agent.stuck_cars import StuckCars
 from tangleway.alerts.faults import Faults
 from tangleway.basics.python_versions import shielded
 from tangleway.negotiation import (
+    CarDetails,
     Cause,
     Cfp,
     Counter,
@@ -85,7 +91,7 @@ class Outcome(StrEnum):
     SEEN = "seen"
     """The car is at the gate; nothing is decided."""
     PASSED = "passed"
-    """The payment is certain, and the gate was opened."""
+    """The payment is certain, and the gate was opened, or opens in turn."""
     REFUSED = "refused"
     """The car could not pay, and was not let through."""
 
@@ -237,7 +243,18 @@ class TollGateSeller(TollSeller):
             self._driver, self._cameras, clock=ports.clock, now_us=now_us
         )
         self._stuck_cars = StuckCars(ports.clock)
-        self._latest_toll: Terms | None = None  # None after an opening by hand.
+        self._barrier = PassBarrier[TollPass](
+            now_us=now_us,
+            detects_vehicle=lambda _: vehicle_seen(self._driver),
+            reports_open=lambda: reports_open(self._driver),
+            open_lane=lambda _: self._open_for_paid_car(),
+            cameras=self._cameras,
+            pulse_us=round(settings.gate.pulse_s / ports.clock.speed * US_PER_S),
+        )
+        self.lane = None if lane_of(self._driver) else TollLane(self._barrier, ports)
+        """The passes; None at a simulated barrier, which each car passes as it pays."""
+        self._paying_cars: dict[bytes, CarDetails] = {}
+        """What each payer has said about its car, by dialogue."""
         self._reopening: asyncio.Task[None] | None = None
         self._by_hand = 0  # The number of cars that an operator has let through.
         self.closure: Closure | None = None
@@ -258,6 +275,8 @@ class TollGateSeller(TollSeller):
     async def close(self) -> None:
         """Disconnect from the gate."""
         await end_tasks(*filter(None, (self._opening, self._reopening)))
+        if self.lane:
+            await self.lane.close()
         await self._stuck_cars.close()
         await self._cameras.close()
         await self._connections.close()
@@ -282,7 +301,7 @@ class TollGateSeller(TollSeller):
         """Problems that need attention."""
         trouble = self._connections.trouble(self._driver) or self._stuck_cars.faults.get(BARRIER)
         faults = Faults()
-        faults.add(BARRIER, trouble, self._cameras.faults.get(BARRIER))
+        faults.add(BARRIER, trouble, self._barrier.fault, self._cameras.faults.get(BARRIER))
         faults.add("site", self.closure.alert if self.closure else None)
         return Faults(faults, self._prices.problems, self.held.faults if self.held else {})
 
@@ -303,6 +322,8 @@ class TollGateSeller(TollSeller):
             if tariff := self._toll_tariff(Needs(vehicle_class=name), arrival_us=0):
                 prices[name] = tariff.cost(Usage())
         facts: dict[str, object] = {"prices": prices}
+        if self.lane and self.lane.passes:
+            facts["passes"] = [msgspec.to_builtins(_view_of(each)) for each in self.lane.passes]
         if isinstance(journal := self._ports.journal, SqlJournal):
             now_us = self._clock.now_us()
             count = partial(free_crossings, since_us=now_us - US_PER_DAY, until_us=now_us + 1)
@@ -322,9 +343,8 @@ class TollGateSeller(TollSeller):
             DriverError: The gate does not work.
         """
         check_barrier(barrier, self.gates)
-        await self._open_once()
+        await self._open_without_pass()
         self._by_hand += 1
-        self._latest_toll = None
         return "the crossing is free in an emergency"
 
     async def note_left(self, who: str) -> str:
@@ -344,31 +364,38 @@ class TollGateSeller(TollSeller):
         assert call.car is not None, "only such requests are checked"
         if call.car.only_looks:
             return None
-        refusal = await self._first_car.refusal(call.car, has_paid=False)
+        toll = self.lane.find(call.car.paid_in) if self.lane else None
+        refusal = await self._first_car.refusal(call.car, has_paid=toll is not None)
+        if self.lane and toll:
+            # A dirty plate matches nothing, but the camera knows that it is still the same one.
+            refusal = None if self.lane.is_held_up(toll) else refusal
+            is_empty = self._first_car.is_lane_empty
+            refusal = refusal or self.lane.why_no_tap(toll, is_lane_empty=is_empty)
+            if refusal or self.lane.may_tap(toll):
+                return refusal
         is_free = not self._settings.pricing.hook and self._has_no_toll(call.needs, arrival_us=0)
-        if is_free or self._plate_that_has_paid(call):
+        if is_free:
             return None
         if refusal is None and self.node:
             await self.node.check()
         return refusal
 
     def serve_at_barrier(self, memory: DialogueState, call: Cfp) -> Opening | None:
-        """Open while the crossing is free, and again for a car that has paid but is still there."""
-        if self._is_free(memory.partner, call, arrival_us=call.needs.arrival_us):
-            # Otherwise a car could pass by day, by announcing that it comes at night.
-            only_looks = call.car is not None and call.car.only_looks
-            if self._is_free(memory.partner, call, arrival_us=0) and not only_looks:
-                self._open_soon(free_class=call.needs.vehicle_class)
-            return Opening.ENTRY
+        """Open for a toll that is paid and not used yet, and while the crossing is free."""
+        only_looks = call.car is not None and call.car.only_looks
+        toll = self.lane.find(call.car.paid_in) if self.lane and call.car else None
+        if self.lane and toll and toll.payer == memory.partner and not self.closure:
+            if only_looks:
+                return Opening.ENTRY
+            if self.lane.may_tap(toll):
+                self.lane.tap(toll)
+                return Opening.ENTRY
 
-        plate = self._plate_that_has_paid(call)
-        toll = self._latest_toll
-        if plate is None or toll is None:
+        if not self._is_free(memory.partner, call, arrival_us=call.needs.arrival_us):
             return None
-        is_same_payer = toll.buyer == memory.partner
-        if not is_same_payer or self.closure:
-            return None
-        self._open_soon(plate)
+        # Otherwise a car could pass by day, by announcing that it comes at night.
+        if self._is_free(memory.partner, call, arrival_us=0) and not only_looks:
+            self._open_soon(call.needs.vehicle_class)
         return Opening.ENTRY
 
     def _is_free(self, buyer: bytes, call: Cfp, *, arrival_us: int) -> bool:
@@ -387,20 +414,13 @@ class TollGateSeller(TollSeller):
         tariff = self._toll_tariff(needs, arrival_us=arrival_us)
         return tariff is not None and tariff.cost(Usage()) == 0
 
-    def _open_soon(self, plate: Plate | None = None, *, free_class: str = "") -> None:
+    def _open_soon(self, free_class: str) -> None:
         if self._reopening is None or self._reopening.done():
-            self._reopening = asyncio.create_task(self._open_unpaid(plate, free_class))
+            self._reopening = asyncio.create_task(self._open_for_free(free_class))
 
-    def _plate_that_has_paid(self, call: Cfp) -> Plate | None:
-        """Return the plate of the toll that a request names, if its car is still at the gate."""
-        toll = self._latest_toll
-        if toll is None or call.car is None or call.car.paid_in != toll.dialogue:
-            return None
-        return next((each.served for each in self._cameras.sightings()), None)
-
-    async def _open_unpaid(self, plate: Plate | None, free_class: str) -> None:
+    async def _open_for_free(self, free_class: str) -> None:
         try:
-            await self._open_once(plate)
+            await self._open_without_pass()
         except (OSError, TanglewayError) as error:
             self._ports.log.warning("the gate does not open again", reason=str(error))
             return
@@ -518,8 +538,11 @@ class TollGateSeller(TollSeller):
         self.book.close(memory)
         if memory.transfer and memory.state in {State.SETTLED, State.UNPAID}:
             self.ledger_answered()
+        self._paying_cars.pop(memory.dialogue, None)
         if memory.jammed:
             self._record_refusal(memory.dialogue, memory.jammed)
+            if self.lane:  # After a crash, the sale may refund a toll that has a pass.
+                self.lane.remove_soon(memory.dialogue)
         if self.book.known is not None:
             self.book.known.add(memory, at_us=self._clock.now_us())
 
@@ -551,18 +574,40 @@ class TollGateSeller(TollSeller):
         await self._driver.vehicle_present()  # Only to raise an error if the gate is faulty.
 
     async def deliver(self, terms: Terms, demand_w: int) -> None:
-        """Open the gate. Call this when the payment is certain."""
+        """Open the gate, at once or in turn. Call this when the payment is certain."""
         # This changes nothing if the arrival is recorded, as it usually is.
         self.gate.saw(terms.dialogue, vehicle_class="", at_us=self._clock.now_us())
-        await self._open_once()
-        self._stuck_cars.record_opening(self.gates)
-        self._latest_toll = terms
+        if self.lane:
+            await self.lane.admit(self._pass_for(terms))
+        else:
+            await self._open_for_paid_car()
         self.gate.let_through(
             terms.dialogue, amount=terms.limits.amount_max, at_us=self._clock.now_us()
         )
 
-    async def _open_once(self, plate: Plate | None = None) -> None:
-        self._cameras.note_opening(BARRIER, plate)  # Before its car can leave the lane.
+    def _pass_for(self, terms: Terms) -> TollPass:
+        car = self._paying_cars.pop(terms.dialogue, None) or CarDetails()
+        return TollPass(
+            session=terms.dialogue,
+            payer=terms.buyer,
+            amount=terms.tariff.elements[0].price,
+            paid_us=self._clock.now_us(),
+            plate_mark=car.plate_mark,
+            # An agent leaves its checksum out if the camera seems to misread its plate.
+            is_tapped=car.is_at_barrier and car.plate_checksum is None,
+        )
+
+    async def _open_for_paid_car(self) -> None:
+        await self._open_once()
+        self._stuck_cars.record_opening(self.gates)
+
+    async def _open_without_pass(self) -> None:
+        self._cameras.note_opening(BARRIER)  # Before its car can leave the lane.
+        await self._open_once()
+        if self.lane:
+            self.lane.note_unpaid_opening()
+
+    async def _open_once(self) -> None:
         pulse_s = self._settings.gate.pulse_s
         await let_through(self._driver, pulse_s=pulse_s, clock=self._clock)
 
@@ -591,4 +636,11 @@ class TollGateSeller(TollSeller):
     def _record_arrival(self, memory: DialogueState) -> None:
         vehicle_class = memory.call.needs.vehicle_class if memory.call else ""
         self.gate.saw(memory.dialogue, vehicle_class=vehicle_class, at_us=self._clock.now_us())
+        if self.lane and memory.call and memory.call.car:
+            self._paying_cars[memory.dialogue] = memory.call.car
         simulate_arrival(self._driver)
+
+
+def _view_of(toll: TollPass) -> PassView:
+    state = "lent" if toll.was_lent else toll.stage.removesuffix("_unseen")
+    return PassView(session=toll.session.hex(), at_us=toll.paid_us, amount=toll.amount, state=state)

@@ -71,8 +71,8 @@ class PassBarrier(Generic[HolderT]):
     opened_lane: str = field(default="", init=False)
     """The lane of the latest opening; empty if the sensors have chosen it."""
     refused_us: int | None = field(default=None, init=False)
-    """When a driver who has paid was last refused an opening; None if the barrier has opened, or the
-    lane has been empty, since. [µs since 1970]"""
+    """When a driver who has paid was last refused an opening; None if the barrier has opened or
+    the lane has been empty since. [µs since 1970]"""
     has_working_sensor: bool = field(default=False, init=False)
     """Whether the sensor has answered the latest request, and is not ignored."""
     unseen_openings: list[bytes] = field(default_factory=list, init=False)

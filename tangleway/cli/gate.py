@@ -18,7 +18,7 @@ from ledger_core import (
     format_sum,
 )
 from ledger_core.units import US_PER_S
-from parking_agent.gate_view import UNCOLLECTED, UNMATCHED, card_text
+from parking_agent.gate_view import PASSES, UNCOLLECTED, UNMATCHED, card_text
 from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, LIST_VERBS, Reply
 from tangleway.alerts.alert import quoted_alerts
 from tangleway.basics.terminal_lines import say, say_json
@@ -334,6 +334,10 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
     for toll in facts.get("uncollected", ()):
         text = f"{toll['session'][:8]}  {_time_text(toll['at_us'])}  {format_money(toll['amount'])}"
         lines.append(f"{toll['state']:<9} {text}: {UNCOLLECTED[toll['state']]}")
+
+    for toll in facts.get("passes", ()):
+        text = f"{toll['session'][:8]}  {_time_text(toll['at_us'])}  {format_money(toll['amount'])}"
+        lines.append(f"pass      {text}: {PASSES[toll['state']]}")
 
     for sale in facts["paid"]:
         paid = format_money(sale["paid"])

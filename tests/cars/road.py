@@ -82,6 +82,8 @@ class RoadLane:
         self.open_until_s, self.openings = 0.0, 0
         self.coming = []
         """The cars that drive towards the queue, in their order."""
+        self.free_riders = []
+        """The plates of the strangers who have passed on another driver's opening."""
 
     def open(self, seconds):
         self.open_until_s, self.openings = now() + seconds, self.openings + 1
@@ -139,12 +141,13 @@ class Road:
         self.tasks.append(asyncio.create_task(work))
         return self.tasks[-1]
 
-    async def toll_gate(self, *, has_camera=True, **changes):
+    def gate_settings(self, *, has_camera=True, has_sensor=True, **changes):
         pricing = TollPricing(classes={"car": int(TOLL * TOKEN)})
-        settings = gate(
-            "bridge", pricing=pricing, gate=self._barrier("bridge", has_camera), **changes
-        )
-        await self._open(settings, TollAgent, "toll")
+        barrier = self._barrier("bridge", has_camera, has_sensor=has_sensor)
+        return gate("bridge", pricing=pricing, gate=barrier, **changes)
+
+    async def toll_gate(self, **changes):
+        await self._open(self.gate_settings(**changes), TollAgent, "toll")
 
     async def car_park(self, *, has_camera=True):
         barriers = {each: self._barrier(each, has_camera) for each in ("entry", "exit")}
@@ -193,12 +196,12 @@ class Road:
         self.beside(car.keep_reporting())
         return car
 
-    def _barrier(self, name, has_camera):
+    def _barrier(self, name, has_camera, *, has_sensor=True):
         camera = CameraSettings(driver=f"{__name__}:RoadCamera", options={"lane": name})
         return BarrierSettings(
             driver=QUEUED_GATE,
             opens_on_fault=False,
-            options={"sensor": True},
+            options={"sensor": has_sensor},
             camera=camera if has_camera else None,
             location=place(AT_M[name]),
             heading=90,

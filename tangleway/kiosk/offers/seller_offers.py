@@ -237,6 +237,7 @@ class SellerOffers:
                 toll_classes=classes,
                 is_gantry=is_gantry,
                 asks_plate=is_gantry and at_most > 0 and advert.details.get("reads_plates") is True,
+                has_camera=at_most > 0 and bool(advert.details.get("camera_decides")),
             )
 
         key = (vehicle_class, 0, "", group)
@@ -594,7 +595,9 @@ def _first_class(tolls: dict[str, object]) -> str:
 
 def _toll_order(order: PurchaseOrder, quote: ShownPrice) -> PurchaseOrder:
     car = None
-    if quote.plate_hash:
+    if quote.plate_hash and quote.has_camera:
+        car = CarDetails(barrier_hash=quote.plate_hash)
+    elif quote.plate_hash:
         car = CarDetails(plate_hash=quote.plate_hash, plate_typed_us=quote.shown_us)
     return msgspec.structs.replace(order, place="", vehicle_class=quote.place, car=car)
 

@@ -8,7 +8,7 @@ from collections import defaultdict
 
 import structlog
 
-from tests.ordinary.days.judge import EVENING_SERVICES, crashed_visits, visits
+from tests.ordinary.days.judge import EVENING_SERVICES, TollOutcome, crashed_visits, visits
 from tests.ordinary.days.plan import SOURCES, generated_day
 from tests.ordinary.days.stage import play
 
@@ -61,7 +61,11 @@ def described(visit):
 def show_day(day, outcomes):
     say(f"cameras {day.cameras}, roof {day.has_roof}, fee {day.start_fee}", *day.strangers)
     say(f"bend {day.bend_radius_m:.0f} m, tunnel {day.has_tunnel}, outage at {day.outage_s:.0f} s")
+    say(*day.toll_visitors)
     for car in outcomes:
+        if isinstance(car, TollOutcome):
+            say(car)
+            continue
         waits = (f"{key} {car.waits_s[key]} s to {at_s:.0f};" for key, at_s in car.passed_s.items())
         say(f"\n{car.plan}\n ", *waits, f"cable at {car.plugged_s:.0f}; {car.percent:.0f} %")
         for at_s, line in car.lines:

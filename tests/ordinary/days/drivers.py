@@ -1,5 +1,6 @@
 """The cars of a day with their batteries and drivers, and the strangers among them."""
 
+import asyncio
 import math
 from contextlib import suppress
 from contextvars import ContextVar
@@ -8,12 +9,10 @@ from unittest.mock import patch
 from ledger_core import TOKEN, TanglewayError, UnavailableError
 from tangleway.buying import PurchaseOrder
 from tests.cars.road import AT_M, CAR_M, MONEY, DrivenCar, entry_of
+from tests.cars.toll_visitors import STAFF_COME_S, TollVisitor
 from tests.ordinary.days.plan import GOAL_PERCENT, POWER_W
 from tests.ordinary.days.sources import SOURCE_TYPES
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait, wait_until
-
-STAFF_COME_S = 120
-"""After so long at a shut barrier, staff let a car through."""
 
 ROOF_M = 15
 """How far a roof reaches beyond a car park's barriers."""
@@ -223,10 +222,37 @@ async def stranger_in_lane(lane, pays_s):
     while lane.queue[0] != pays_s:
         await wait(1)
     await wait(3)
-    lane.show(f"F-RE {int(pays_s * 1e6) % 9999}")
-    await wait_until(lambda: now() < lane.open_until_s, within_s=int(pays_s))
+    lane.show(plate := f"F-RE {int(pays_s * 1e6) % 9999}")
+    if await wait_until(lambda: now() < lane.open_until_s, within_s=int(pays_s)):
+        lane.free_riders.append(plate)
     await wait(3)
     _leave(lane, pays_s)
+
+
+async def visitors_at_gate(road, kiosk, group):
+    """Play a `VisitorGroup`, and return its `TollVisitor`s."""
+    lane = road.lanes["bridge"]
+    visitors = [
+        TollVisitor(road, kiosk, it.plate, read_as=it.plate[:-3] + "77" if it.is_dirty else None)
+        for it in group.visitors
+    ]
+    coming = [each for each, plan in zip(visitors, group.visitors, strict=True) if plan.comes]
+
+    async def pay():
+        await wait(group.pays_s)
+        await asyncio.gather(*(each.pay() for each in reversed(visitors)))
+
+    async def queue():
+        await wait(group.joins_s)
+        lane.coming += coming
+        while lane.coming[: len(coming)] != coming:
+            await wait(1)
+        del lane.coming[: len(coming)]
+        lane.queue += coming
+        await asyncio.gather(*(each.move_through_queue() for each in coming))
+
+    await asyncio.gather(pay(), queue())
+    return visitors
 
 
 async def stranger_at_outlet(road, stranger):

@@ -36,6 +36,9 @@ HABITS = {
     "that gap lasts over ten minutes": 0.5,
     "a source that is signed out or stopped stays so": 0.3,
     "a car was added in evcc's web interface": 0.5,
+    "visitors queue at the toll gate, and pay at once": 0.5,
+    "a visitor pays the toll before reaching the gate": 0.5,
+    "that visitor never comes": 0.2,
 }
 """The probability of each habit. All are assumptions, and so are the figures of the sources."""
 
@@ -149,10 +152,27 @@ class Stranger(NamedTuple):
     pays_s: float = 0
 
 
+class VisitorPlan(NamedTuple):
+    """A driver who pays the toll by phone."""
+
+    plate: str
+    is_dirty: bool = False
+    comes: bool = True
+
+
+class VisitorGroup(NamedTuple):
+    """Visitors who pay within a second, and join the gate's queue together."""
+
+    visitors: list
+    pays_s: float
+    joins_s: float
+
+
 @dataclass(kw_only=True)
 class Day:
     cars: list
     strangers: list = field(default_factory=list)
+    toll_visitors: list = field(default_factory=list)
     outlets: int = 3
     start_fee: float = 0
     has_roof: bool = False
@@ -174,7 +194,7 @@ class Dice(Random):
         return self.uniform(shortest_s, longest_s) * self.says(habit)
 
 
-def generated_day(seed, *, has_gaps=True):
+def generated_day(seed, *, has_gaps=True, has_visitors=True):
     """Return a day. All is drawn beforehand, so that two versions meet the same one."""
     dice = Dice(seed)
     day = Day(cars=[], outlets=dice.choice((3, 4, 6)))
@@ -203,6 +223,8 @@ def generated_day(seed, *, has_gaps=True):
             car.evcc_name = "db:3"
         if has_gaps and dice.says("a source loses its parked car"):
             _add_gap(dice, car)
+    if has_visitors:
+        _add_toll_visitors(dice, day)
     return day
 
 
@@ -251,6 +273,24 @@ def _add_gap(dice, car):
         lasts_s = math.inf
     car.gap = Gap(kind, starts_s, lasts_s)
     car.battery_wh = SLOW_BATTERY_WH
+
+
+def _add_toll_visitors(dice, day):
+    """They come within two minutes of a car with an agent, so that they may share its queue."""
+
+    def visitor(*, comes=True):
+        plate = f"{dice.choice('DELRW')}-{dice.choice('ACEHK')} {dice.randrange(1_000, 10_000)}"
+        return VisitorPlan(plate, dice.says("a plate is dirty"), comes)
+
+    def time_s():
+        return max(0, dice.choice(day.cars).starts_s + dice.uniform(-2, 2) * MINUTE)
+
+    if dice.says("visitors queue at the toll gate, and pay at once"):
+        visitors, joins_s = [visitor() for _ in range(dice.randint(2, 5))], time_s()
+        day.toll_visitors.append(VisitorGroup(visitors, joins_s + dice.uniform(3, 10), joins_s))
+    if dice.says("a visitor pays the toll before reaching the gate"):
+        early, pays_s = visitor(comes=not dice.says("that visitor never comes")), time_s()
+        day.toll_visitors.append(VisitorGroup([early], pays_s, pays_s + dice.uniform(15, 300)))
 
 
 def _add_evening(dice, day):

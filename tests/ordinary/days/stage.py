@@ -7,10 +7,11 @@ from ledger_core import TOKEN
 from tangleway.runtime import end_tasks
 from tests.cars.road import Road
 from tests.cars.toll_road import OFFLINE
-from tests.ordinary.days.drivers import Car, stranger_at_outlet
+from tests.cars.toll_visitors import open_kiosk
+from tests.ordinary.days.drivers import Car, stranger_at_outlet, visitors_at_gate
 from tests.ordinary.days.evening import play_evening
-from tests.ordinary.days.judge import Bill, Outcome
-from tests.ordinary.days.plan import GOAL_PERCENT
+from tests.ordinary.days.judge import Bill, Outcome, TollOutcome
+from tests.ordinary.days.plan import GOAL_PERCENT, VisitorPlan
 from tests.ordinary.days.shortcuts import SAMPLE_S, cheap_day, nobody_comes, spare_values
 from tests.support.town.town import key_of
 from tests.visits.virtual_time import HOUR, MINUTE, SkippingLoop, now, wait
@@ -20,9 +21,12 @@ STAY_S_MAX = 4 * HOUR
 HOPELESS_S = 75 * MINUTE
 """A stay ends when nothing has flowed for so long, and no gap has ended: no timer is later."""
 
+REFUND_S = 17 * MINUTE
+"""By then, an unused toll must be back on its card."""
+
 
 def play(day, *, is_exact=False):
-    """Return each car's `Outcome`."""
+    """Return each car's `Outcome`, and then a `TollOutcome` for each other driver at the gate."""
 
     async def run():
         async with AsyncExitStack() as stack:
@@ -48,11 +52,15 @@ async def _live(road, day, *, is_exact):
     cars = [await Car.on(road, each) for each in day.cars]
     for car in cars:
         car.has_roof = day.has_roof
-    await asyncio.gather(*(each.arrive() for each in cars))
+    kiosk = await open_kiosk(road) if day.toll_visitors else None
+    groups = [road.beside(visitors_at_gate(road, kiosk, each)) for each in day.toll_visitors]
+    await asyncio.gather(*(each.arrive() for each in cars), *groups)
+    refunded_s = now() + REFUND_S * bool(groups)
     await wait(30)
 
     with nullcontext() if is_exact else nobody_comes():
         await _stay(road, day, cars)
+        await wait(max(0, refunded_s - now()))
     await wait(MINUTE)
 
     await asyncio.gather(*(each.depart() for each in cars))
@@ -62,17 +70,25 @@ async def _live(road, day, *, is_exact):
     sales = {seller: await road.town.entries(seller) for seller in sellers}
     outcomes = [_outcome(each, sales) for each in cars]
 
+    visitors = [each for group in groups for each in group.result()]
+    plans = [each for group in day.toll_visitors for each in group.visitors]
+    others = [
+        TollOutcome(plan, await each.spent(), each.wait_s)
+        for plan, each in zip(plans, visitors, strict=True)
+    ]
+
     if drivers := [each for each in cars if each.plan.motorway]:
         with nullcontext() if is_exact else nobody_comes():
             evenings = await play_evening(road, day, drivers)
         for each in outcomes:
             each.evening = evenings.get(each.plan.name)
-    return outcomes
+    others += [TollOutcome(VisitorPlan(each), None, 0) for each in road.lanes["bridge"].free_riders]
+    return outcomes + others
 
 
 async def _open_sellers(road, day, *, is_exact):
     sellers = ["mill"]
-    if any(each.moving_s for each in day.cars):
+    if day.toll_visitors or any(each.moving_s for each in day.cars):
         await road.toll_gate(has_camera="bridge" in day.cameras, offline=OFFLINE)
         await road.car_park(has_camera="square" in day.cameras)
         sellers += ["bridge", "square"]

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from tests.ordinary.days.judge import Bill, Outcome, crashed_visits, visits
-from tests.ordinary.days.plan import CarPlan, Day, Gap, generated_day
+from tests.ordinary.days.judge import Bill, Outcome, TollOutcome, crashed_visits, visits
+from tests.ordinary.days.plan import CarPlan, Day, Gap, VisitorPlan, generated_day
 from tests.ordinary.days.stage import play
 from tests.support.shares import slow_after
 
@@ -84,6 +84,27 @@ def test_checker_excuses_cars_paying_each_others_charge_only_up_to_the_other_car
     assert charge.is_loss_accepted is is_accepted
 
 
+@pytest.mark.parametrize(
+    ("comes", "paid", "wait_s", "faults"),
+    [
+        (True, 2.5, 1, ["", ""]),
+        (True, 5, 1, ["overpaid", ""]),
+        (True, 7.5, 1, ["overpaid", "overpaid"]),
+        (True, 0, 1, ["unpaid", ""]),
+        (True, None, 0, ["unpaid"]),
+        (True, 2.5, 31, ["late", "late"]),
+        (False, 0, None, ["", ""]),
+        (False, 2.5, None, ["overpaid", ""]),
+    ],
+)
+def test_checker_detects_wrong_tolls_of_visitors_with_and_without_a_camera(
+    comes, paid, wait_s, faults
+):
+    visitor = TollOutcome(VisitorPlan("V-A 100", comes=comes), paid, wait_s)
+    days = Day(cars=[]), Day(cars=[], cameras=())
+    assert [each.fault for day in days for each in visits(day, [visitor])] == faults
+
+
 def test_crash_of_the_simulated_day_counts_every_session_as_an_unexcused_failure():
     found = crashed_visits(Day(cars=[GOOD.plan]), KeyError())
     assert [each.service for each in found if each.fault] == ["toll", "park, cameras", "charge"]
@@ -92,7 +113,7 @@ def test_crash_of_the_simulated_day_counts_every_session_as_an_unexcused_failure
 
 @pytest.mark.parametrize("seed", slow_after(3, (1, 2, 4, 5, 16, 120010)))
 def test_all_toll_parking_and_charging_sessions_of_a_generated_day_succeed(seed):
-    day = generated_day(seed, has_gaps=False)
+    day = generated_day(seed, has_gaps=False, has_visitors=False)
     assert [each for each in visits(day, play(day)) if each.fault] == []
 
 
@@ -100,17 +121,31 @@ def test_all_toll_parking_and_charging_sessions_of_a_generated_day_succeed(seed)
     "seed", slow_after(1, (87838413, 87838396, 87838409, 87838412, 87838408, 87838417))
 )
 def test_swapped_cables_or_missing_cameras_or_positions_cause_no_wrong_session(seed):
-    day = generated_day(seed, has_gaps=False)
+    day = generated_day(seed, has_gaps=False, has_visitors=False)
     assert [each for each in visits(day, play(day)) if "wrong" in each.outcome] == []
 
 
 @pytest.mark.seeds(*slow_after(1, (1006, 1000)))
 def test_day_with_data_source_outages_has_only_correct_or_excused_sessions(seed):
     """On the pinned days, data sources lose contact with their cars."""
-    day = generated_day(seed)
+    day = generated_day(seed, has_visitors=False)
     assert [each for each in visits(day, play(day)) if "wrong" in each.outcome] == []
 
 
+@pytest.mark.seeds(*slow_after(2, (770030, 770048, 770043, 770017)))
+def test_old_positions_equal_checksums_and_a_lost_battery_cause_no_fault(seed):
+    day = generated_day(seed, has_visitors=False)
+    assert [each for each in visits(day, play(day)) if each.fault] == []
+
+
+@pytest.mark.seeds(*slow_after(1, (185, 233)))
+def test_visitors_who_queue_or_pay_early_each_pay_one_toll(seed):
+    day = generated_day(seed)
+    tolls = [each for each in visits(day, play(day)) if each.service.startswith("toll")]
+    assert any(each.source == "phone" for each in tolls)
+    assert [each for each in tolls if each.fault] == []
+
+
 def test_three_cars_with_swapped_cables_all_reach_their_target_charge():
-    outcomes = play(generated_day(120034, has_gaps=False))
+    outcomes = play(generated_day(120034, has_gaps=False, has_visitors=False))
     assert [79 <= each.percent <= 85 for each in outcomes] == [True] * 3
