@@ -1,10 +1,11 @@
-"""The energy on a site's bills that nobody pays, and the cap on what one payer is given."""
+"""The energy on a site's bills that nobody pays, and the caps on what is given away."""
 
 from collections.abc import Callable
 from typing import NamedTuple
 
 from ledger_core.units import US_PER_DAY
 from tangleway.negotiation import DialogueState, left_unpaid, unearned
+from tangleway.negotiation.exposure import trial_wh
 from tangleway.runtime import Clock
 
 WAIVED_WH_MAX = 20_000
@@ -12,6 +13,10 @@ WAIVED_WH_MAX = 20_000
 
 WAIVED_WITHIN_US = 30 * US_PER_DAY
 """The time for which that cap holds. [µs]"""
+
+TRIALS_MAX = 2
+"""How many disowned cables are waived in 24 hours for one account, and at one outlet. An agent
+tries two cables, and accounts cost nothing."""
 
 
 class Waiver(NamedTuple):
@@ -22,6 +27,8 @@ class Waiver(NamedTuple):
     energy_wh: int
     at_us: int
     """When that last grew. [µs since the Unix epoch]"""
+    tried_outlet: str = ""
+    """The outlet, if the waiver is for a trial. Those are only counted, so it has no energy."""
 
 
 class Waivers:
@@ -46,6 +53,23 @@ class Waivers:
         others = (each for key, each in self._recent().items() if key != sale.dialogue)
         return max(0, WAIVED_WH_MAX - sum(each.energy_wh for each in others if each.payer == payer))
 
+    def waive_trial(self, sale: DialogueState) -> bool:
+        """Count the trial of a disowned cable; return whether the caps allow to waive it."""
+        assert sale.terms is not None, "energy has flowed"
+        if sale.gap is not None and sale.gap.is_doubtful:  # It has a waiver with another cap.
+            return False
+        now_us = self._clock.now_us()
+        waiver = Waiver(sale.partner.hex(), 0, now_us, tried_outlet=sale.terms.place)
+        others = (each for key, each in self.by_sale.items() if key != sale.dialogue)
+        today = [it for it in others if it.tried_outlet and it.at_us > now_us - US_PER_DAY]
+        of_account = sum(each.payer == waiver.payer for each in today)
+        at_outlet = sum(each.tried_outlet == waiver.tried_outlet for each in today)
+        if max(of_account, at_outlet) >= TRIALS_MAX:
+            return False
+        self.by_sale = self._recent() | {sale.dialogue: waiver}
+        self.is_saved = False
+        return True
+
     def update(self) -> None:
         """Record what the sales have given away so far. A proof of the car takes that back."""
         for dialogue, sale in list(self._running.items()):
@@ -69,7 +93,7 @@ class Waivers:
 
 def unsold_wh(sale: DialogueState) -> int:
     """Return the energy on an ended sale's bill that was waived, or that its buyer left unpaid."""
-    waived_wh = sale.gap.waived_wh if sale.gap else 0
+    waived_wh = trial_wh(sale) or (sale.gap.waived_wh if sale.gap else 0)
     if not (unpaid := left_unpaid(sale)):
         return waived_wh
     paid = max(0, sale.paid - unearned(sale) - sale.owed)

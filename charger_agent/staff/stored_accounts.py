@@ -34,6 +34,7 @@ class WaiverRow(StaffRow, table=True):
     payer: str
     energy_wh: int
     at_us: int
+    tried_outlet: str
 
 
 ACCOUNTS = StaffRow.metadata.tables["site_energy_account"]

@@ -215,6 +215,10 @@ class BaseSeller(ABC):
         """Return the most energy that a charge may give away after a doubtful gap."""
         return 0
 
+    def waives_trial(self, memory: DialogueState) -> bool:
+        """Return whether a charge whose buyer has disowned its cable is given away."""
+        return False
+
     def register_notes(self, terms: Terms) -> dict[str, bytes]:
         """Return journal entries about a meter that counts on while the agent is off."""
         return {}

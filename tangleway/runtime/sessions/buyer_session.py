@@ -247,6 +247,10 @@ class BuyerSession(Session):
         """
         self._dialogue.memory.is_cable_proved = True
 
+    def disown_cable(self) -> None:
+        """Record that the cable is another car's; the next `stop` tells the site."""
+        self._dialogue.memory.is_cable_disowned = True
+
     def set_witness(self, witness: Callable[[], CarEvidence]) -> None:
         """Set the function that says what is known about the car after a gap in a charge."""
         self._dialogue.witness = witness

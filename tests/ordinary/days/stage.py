@@ -4,6 +4,7 @@ import asyncio
 from contextlib import AsyncExitStack, nullcontext
 
 from ledger_core import TOKEN
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import end_tasks
 from tests.cars.road import Road
 from tests.cars.toll_road import OFFLINE
@@ -126,10 +127,10 @@ def _is_done(car):
 def _outcome(car, sales):
     key = key_of(car.name).public_key.hex()
     bills = [
-        Bill(seller, each.paid / TOKEN, _outlet_of(each), each.quantity)
+        _bill(seller, each)
         for seller, entries in sales.items()
         for each in entries
-        if each.partner == key and each.paid
+        if each.partner == key and (each.paid or (seller == "mill" and each.quantity))
     ]
     return Outcome(
         plan=car.plan,
@@ -144,6 +145,12 @@ def _outcome(car, sales):
         lines=car.lines.with_times(),
         stops_s=car.stops_s,
     )
+
+
+def _bill(seller, sale):
+    memory = DialogueState.decode(sale.snapshot)
+    paid, refunded = sale.paid / TOKEN, memory.credited / TOKEN
+    return Bill(seller, paid, _outlet_of(sale), sale.quantity, refunded, memory.reason)
 
 
 def _outlet_of(sale):

@@ -11,6 +11,7 @@ from tests.ordinary.days.stage import play
 from tests.support.shares import slow_after
 
 BILLS = [Bill("bridge", 2.5), Bill("square", 2), Bill("mill", 0.8, 2, 2_000)]
+DENIED = "energy flows, but the car does not report that it charges"
 WAITS_S = {"bridge": 1, "entry": 1, "exit": 1}
 GOOD = Outcome(
     plan=CarPlan(),
@@ -44,6 +45,8 @@ def failed(**planted):
         ({"bills": [*BILLS, Bill("bridge", 2.5), Bill("square", 0.2)]}, ["overpaid"] * 2),
         ({"bills": [*BILLS, Bill("mill", 0.5, 2)]}, ["overpaid"]),
         ({"bills": [*BILLS, Bill("mill", 0.16, 1, 400)]}, []),
+        ({"bills": [*BILLS, Bill("mill", 0, 1, 400, reason=DENIED)]}, []),
+        ({"bills": [*BILLS, Bill("mill", 0.16, 1, 400, reason=DENIED)]}, ["paid for a stranger"]),
         ({"bills": [*BILLS, Bill("mill", 0.2, 1, 500)]}, ["paid for a stranger"]),
     ],
 )

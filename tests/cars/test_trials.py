@@ -1,0 +1,66 @@
+"""A site gives away the trial of a cable that a car's agent disowns, within its caps."""
+
+import pytest
+
+from charger_agent.sale.waivers import unsold_wh
+from tangleway.negotiation import DialogueState
+from tests.cars.road import AT_M, KWH_PRICE, trip
+from tests.visits.virtual_time import MINUTE, wait
+
+pytestmark = pytest.mark.heavy
+
+START_FEE = 0.5
+
+
+async def unsold(road):
+    sales = [DialogueState.decode(each.snapshot) for each in await road.town.entries("mill")]
+    return [unsold_wh(each) for each in sales if unsold_wh(each)]
+
+
+async def parked(road, name="anna", **settings):
+    car = await road.car(name, **settings)
+    car.at_m = AT_M["mill"]
+    await wait(2)
+    return car
+
+
+async def trial(road, car, outlet, *, power_w=11_000):
+    """Let a car wrongly report a stranger's cable; return the energy, and what the car has paid."""
+    spent, before_wh = car.spent, road.outlet(outlet).energy_wh
+    road.station.plug_in(outlet, power_w)
+    car.outlet, car.is_charging = outlet, lambda: False
+    await wait(8 * MINUTE)
+    assert not road.outlet(outlet).power_w
+    car.unplug()
+    await wait(5 * MINUTE)
+    return road.outlet(outlet).energy_wh - before_wh, car.spent - spent
+
+
+@trip
+async def test_trial_of_a_strangers_cable_costs_nothing_and_counts_as_unsold(road):
+    await road.site(start_fee=START_FEE)
+    energy_wh, paid = await trial(road, await parked(road), 1)
+    assert (energy_wh > 200, paid, road.earned("mill")) == (True, 0, 0)
+    assert await unsold(road) == [pytest.approx(energy_wh, abs=5)]
+
+
+@trip
+async def test_car_pays_only_the_energy_of_a_trial_beyond_one_kwh(road):
+    await road.site(start_fee=START_FEE, power_w=50_000)
+    energy_wh, paid = await trial(road, await parked(road), 1, power_w=50_000)
+    assert energy_wh > 1_100
+    assert paid == pytest.approx((energy_wh / 1_000 - 1) * KWH_PRICE, abs=0.005)
+    assert await unsold(road) == [1_000]
+
+
+@trip
+@pytest.mark.parametrize(
+    "trials",
+    [[("anna", 1), ("anna", 2), ("anna", 3)], [("anna", 1), ("ben", 1), ("carl", 1)]],
+    ids=["account", "outlet"],
+)
+async def test_only_two_trials_are_free_for_an_account_and_at_an_outlet(road, trials):
+    await road.site(start_fee=START_FEE)
+    cars = {name: await parked(road, name) for name in dict(trials)}
+    results = [await trial(road, cars[name], outlet) for name, outlet in trials]
+    assert [paid > 0 for _, paid in results] == [False, False, True]
