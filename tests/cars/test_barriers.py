@@ -152,13 +152,13 @@ async def test_car_park_barrier_reopens_for_a_car_that_was_delayed(road, has_cam
 
 @pytest.mark.heavy
 @trip
-async def test_car_stuck_at_a_gate_without_camera_pays_at_most_two_tolls(road):
+async def test_car_stuck_at_a_gate_without_camera_pays_one_toll_for_five_openings(road):
     await road.toll_gate(has_camera=False)
     anna = await road.car()
     await anna.drive_to(AT_M["bridge"] - 2)
     road.lanes["bridge"].show(anna.plate)
     await wait(7 * MINUTE)
-    assert anna.spent == 2 * TOLL
+    assert (anna.spent, road.lanes["bridge"].openings) == (TOLL, 5)
     assert "call the staff" in anna.lines[-1]
 
 

@@ -78,7 +78,7 @@ async def test_api_call_together_with_automatic_signals_buys_nothing_twice(road,
 async def test_toll_call_interrupted_after_paying_is_not_paid_again_if_retried_in_five_minutes(
     road, with_buy, after_s, tolls
 ):
-    await road.toll_gate(has_camera=False)
+    await road.toll_gate(has_camera=False, has_sensor=False)
     await road.town.grant("anna", 10**8)
 
     async def pay():

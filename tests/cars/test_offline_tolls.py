@@ -201,7 +201,7 @@ async def test_gate_trusts_only_returning_cars_while_the_node_answers_but_accept
 @trip
 @pytest.mark.parametrize(("is_accepted", "restarts"), [(False, False), (True, False), (True, True)])
 async def test_a_refused_toll_never_opens_the_gate_and_costs_nothing(road, is_accepted, restarts):
-    bridge = await offline_gate(road, gate=road._barrier("bridge", False))
+    bridge = await offline_gate(road, gate=road._barrier("bridge", False, has_sensor=False))
     car, link = await known_car(road), bridge.link
     link.notices, link.is_cut, link.loses_only_answers = False, True, is_accepted
     with pytest.raises(UnavailableError, match="call the staff"):
