@@ -114,8 +114,8 @@ class TollLane(PassLane[TollPass]):
 
     def why_no_tap(self, toll: TollPass, *, is_lane_empty: bool) -> Refusal | None:
         """Return why a tap opens nothing now, although the holder need not pay again."""
-        if toll.openings >= OPENINGS_MAX:
-            return STAYS_SHUT
+        if toll.openings >= OPENINGS_MAX and not self._is_recognised(toll):
+            return NOT_FIRST if toll.is_open_for_other_plate else STAYS_SHUT
         if is_lane_empty and toll.openings and not self._barrier.is_open:
             return LANE_IS_EMPTY
         is_in_queue = toll.stage is PassStage.DOUBTFUL
@@ -123,7 +123,10 @@ class TollLane(PassLane[TollPass]):
 
     def may_tap(self, toll: TollPass) -> bool:
         """Return whether a pass is good for the vehicle at the gate, if its holder taps."""
-        return not toll.was_lent or toll in map(self._identify, self._barrier.cameras.sightings())
+        return not toll.was_lent or self._is_recognised(toll)
+
+    def _is_recognised(self, toll: TollPass) -> bool:
+        return any(toll.plate_mark in each.marks for each in self._barrier.cameras.sightings())
 
     def is_held_up(self, toll: TollPass) -> bool:
         """Return whether a camera still sees the vehicle for which a pass has opened the gate."""
@@ -180,7 +183,11 @@ class TollLane(PassLane[TollPass]):
 
     def _pass_for(self, sighting: Sighting) -> TollPass | None:
         """Return the pass that opens the gate for a vehicle now."""
-        usable = [each for each in self._valid if each.openings < OPENINGS_MAX]
+        usable = [
+            each
+            for each in self._valid
+            if each.openings < OPENINGS_MAX or each.plate_mark in sighting.marks
+        ]
         tapped = [each for each in usable if each.is_tapped]
         asking = tapped + [each for each in usable if each.stage is PassStage.QUEUED]
 

@@ -172,13 +172,14 @@ async def test_misread_plate_passes_on_a_tap_once_and_gets_no_refund(road):
 
 
 @trip
-async def test_car_that_takes_a_strangers_plate_for_its_own_misread_one_pays_once(road):
+@pytest.mark.parametrize("openings", [1, 5])
+async def test_car_that_takes_a_strangers_plate_for_its_own_misread_one_pays_once(road, openings):
     await road.toll_gate()
     anna, lane = await road.car(), road.lanes["bridge"]
     lane.queue.append(STRANGER)
     lane.show(STRANGER)
     passing = road.beside(anna.pass_barrier("bridge"))
-    await anna.until(lambda: lane.openings, within_s=2 * MINUTE)
+    await anna.until(lambda: lane.openings == openings, within_s=10 * MINUTE)
     await wait(3)
     lane.show(None)
     lane.open_until_s = 0
