@@ -9,7 +9,7 @@ from tests.support.project import PACKAGES, ROOT, sources
 
 NO_COMMANDS = re.compile(
     r"tangleway (policy change/|snapshot/|demo key/|plate 1 |issue \W|dialogue \W|process \W"
-    r"|serves$|keeper$|fork server$|files'$)"
+    r"|barrier 1 |serves$|keeper$|fork server$|files'$)"
 )
 """Signed texts, and names in PostgreSQL and in the list of processes, which begin like commands."""
 
