@@ -139,6 +139,12 @@ class ScriptedSession:
     def prove_cable(self):
         self.is_cable_proved = True
 
+    def disown_cable(self):
+        self.is_cable_disowned = True
+
+    def set_witness(self, witness):
+        self.witness = witness
+
     async def stop(self, reason, *, stays=False):
         if self.seller.refusal is not SILENT:
             self.end(reason=reason, leaves=not stays)
