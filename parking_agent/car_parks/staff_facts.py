@@ -54,7 +54,7 @@ def list_problems(lines: Sequence[ToCheck]) -> list[Problem]:
     problems = []
     if named := sum(bool(each.session) for each in lines):
         problems.append(CARS_TO_CHECK(cars="1 car needs" if named == 1 else f"{named} cars need"))
-    if unknown := len(lines) - named:
+    if unknown := sum(not (each.session or each.is_reminder) for each in lines):
         cars = "1 car has" if unknown == 1 else f"{unknown} cars have"
         problems.append(UNEXPLAINED_CARS(cars=cars))
     return problems

@@ -42,6 +42,8 @@ class ToCheck(msgspec.Struct, frozen=True, kw_only=True):
     """Empty if the car is unknown, or has no bay."""
     session: str = ""
     """The id of the car's stay, hexadecimal; empty if the car is unknown."""
+    is_reminder: bool = False
+    """Whether nothing suggests a mistake so far, so that the line raises no alert."""
 
 
 class StaffList:
@@ -135,7 +137,10 @@ class StaffList:
                 if len(possible) == 1 and not each.named:
                     cars[possible[0].stay] = _line(possible[0], each.at_us, "may have left")
                 elif possible:
-                    lines.append(ToCheck(at_us=each.at_us, text=_EXIT_BY_HAND))
+                    line = ToCheck(
+                        at_us=each.at_us, text=_EXIT_BY_HAND, is_reminder=bool(each.named)
+                    )
+                    lines.append(line)
             elif not each.stay:
                 text = _PAID_EXIT if each.is_paid else _UNPAID_EXIT
                 lines.append(ToCheck(at_us=each.at_us, text=text))
