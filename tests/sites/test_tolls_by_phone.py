@@ -8,7 +8,7 @@ from ledger_core import TOKEN
 from parking_agent import TollPricing
 from parking_agent.closures import closure_of
 from parking_agent.operator_commands import SiteStanding
-from tangleway.basics.plate_text import plate_hash
+from tangleway.basics.plate_text import barrier_hash, plate_hash
 from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.negotiation import DialogueState, Service
 from tangleway.runtime import SystemClock
@@ -147,6 +147,26 @@ async def test_a_gantry_gets_the_hash_of_the_corrected_plate_and_the_bank_gets_n
         assert car.plate_hash == plate_hash(
             "TEST1234", payer=memory.partner, at_us=car.plate_typed_us
         )
+
+
+async def test_gate_with_a_camera_gets_the_hash_of_the_typed_plate(bridge, tmp_path):
+    town, shop = bridge
+    await shop.runtime.discovery.advertise(
+        endpoint=shop.desk.endpoint,
+        services=(Service.TOLL,),
+        position_m=BRIDGE.position_m,
+        details={"classes": CLASSES, "camera_decides": ["gate"]},
+    )
+    async with town_kiosk(town, "gate") as at, at.phones(tmp_path) as settings:
+        code = await at.cards.issue(5 * TOKEN)
+        async with phone_of(settings) as phone:
+            assert 'name="plate"' in await phone.load("/at/gate")
+            await phone.tap(code=code, plate="b-os 123")
+            await phone.until("The toll is paid")
+
+    (sale,) = await shop.runtime.journal.latest_sales(1)
+    car = DialogueState.decode(sale.snapshot).call.car
+    assert (car.barrier_hash, car.plate_hash) == (barrier_hash("805123", seller="gate"), b"")
 
 
 async def test_free_class_opens_the_barrier_for_one_tap_without_a_card_and_not_for_a_look(
