@@ -335,7 +335,8 @@ def test_openevse_of_11_kw_without_the_key_keeps_the_fuse_and_bills_one_phase(
 def test_openevse_with_three_wired_phases_bills_only_the_measured_one(option, monkeypatch):
     def bay(*arguments):
         made = OpenEvseBay(*arguments)
-        made.options["cars_use_all_phases"] = option
+        del made.options["cars_use_all_phases"]
+        made.options |= {} if option is None else {"cars_use_all_phases": option}
         return made
 
     monkeypatch.setitem(WALLBOXES, "openevse", bay)

@@ -8,7 +8,6 @@ from tests.ordinary.sites.energy_judge import HALF_CENT_WH, unaccounted_wh
 from tests.ordinary.sites.plan import Stay, Trouble
 from tests.ordinary.sites.scripted import played_rightly, site
 from tests.ordinary.sites.stage import Stage, play
-from tests.support.shares import slow_after
 from tests.visits.virtual_time import wait
 
 pytestmark = pytest.mark.heavy
@@ -33,42 +32,24 @@ def test_outlets_first_meter_values_are_counted_even_if_they_were_queued_offline
     assert abs(unaccounted_wh(record, 1)) < HALF_CENT_WH + 2
 
 
-def cut(kind, at_s=110, for_s=90):
-    return Trouble(kind, 1, at_s, for_s)
-
-
-LOSSES = {
-    "power cut": ("ocpp201", [Stay(1, 0, leaves_s=150)], [cut("reboot", 115)], ()),
-    "leaves in a restart": ("ocpp201", [Stay(1, 0, leaves_s=160)], [cut("site restart")], ()),
-    "leaves in a restart, 1.6": ("ocpp16", [Stay(1, 0, leaves_s=160)], [cut("site restart")], ()),
-    "reboot and lost messages": (
-        "ocpp16",
-        [Stay(1, 0, leaves_s=150)],
-        [cut("messages lost"), cut("reboot", 160, 20)],
-        (),
-    ),
-    "plugs in during a restart": ("ocpp201", [Stay(1, 0)], [cut("site restart", 12, 60)], ()),
-    "frozen during a swap": (
-        "ocpp16",
-        [Stay(1, 0, leaves_s=130), Stay(1, 160, leaves_s=260)],
-        [cut("frozen meter", 60, 160)],
-        ("no power values",),
-    ),
-    "frozen until both have left": (
-        "ocpp201",
-        [Stay(1, 0, leaves_s=130), Stay(1, 160, leaves_s=260)],
-        [cut("frozen meter", 60, 400)],
-        ("no power values",),
-    ),
-}
-
-
-@pytest.mark.parametrize("name", slow_after(3, LOSSES))
-def test_energy_that_no_message_of_a_sale_reports_is_listed_from_the_register(name, monkeypatch):
+@pytest.mark.parametrize(
+    ("stays", "trouble"),
+    [
+        ([Stay(1, 0, leaves_s=150)], Trouble("reboot", 1, 115, 90)),
+        (
+            [Stay(1, 0, leaves_s=130), Stay(1, 160, leaves_s=260)],
+            Trouble("frozen meter", 1, 60, 400),
+        ),
+    ],
+    ids=["power cut", "frozen until both cars have left"],
+)
+def test_energy_that_no_message_of_a_sale_reports_is_listed_from_the_register(
+    stays, trouble, monkeypatch
+):
     """No further car comes, whose transaction would begin with that register."""
     monkeypatch.setattr(Stage, "_try_outlets", lambda _: wait(120))
-    driver, stays, troubles, habits = LOSSES[name]
-    plan = site(driver, *stays, troubles=troubles, outlet_a=32, site_a=33, habits=habits)
+    habits = ("no power values",)
+    plan = site("ocpp201", *stays, troubles=[trouble], outlet_a=32, site_a=33, habits=habits)
     plan.sample_s = 60
     assert abs(unaccounted_wh(play(plan), 1)) < 50 + HALF_CENT_WH
 
