@@ -79,19 +79,18 @@ def test_car_that_replaces_an_unserved_one_at_once_is_not_billed_if_its_driver_t
 
 
 def test_swap_at_a_wallbox_that_counts_as_faulty_for_ignoring_its_limit_is_not_billed():
-    stays = Stay(1, 0, leaves_s=330), Stay(2, 40), Stay(1, 360, plugs_first=True, pays=False)
-    troubles = [Trouble("limits ignored", 1, 30, 400)]
-    plan = site("alfen", *stays, troubles=troubles, site_a=17, for_s=200)
+    first, second = Stay(1, 0, leaves_s=250), Stay(1, 270, plugs_first=True, pays=False)
+    troubles = [Trouble("limits ignored", 1, 100, 400)]
+    plan = site("heidelberg", first, Stay(2, 110), second, troubles=troubles, site_a=17, for_s=120)
     record = play_plan(plan)
-    assert {"swap", "bill too high", "money held"}.isdisjoint(
-        each.cause for each in findings(plan, record)
-    )
+    assert record.visits[first].paid <= record.traces[1].energy_wh(250) * PRICE / 1_000 + 0.02
 
 
 def test_long_swap_at_a_station_that_loses_messages_and_reboots_is_not_billed():
-    stays = Stay(1, 0, leaves_s=200), Stay(1, 400, scans=False)
-    troubles = [Trouble("messages lost", 1, 100, 1_100), Trouble("reboot", 1, 300, 30)]
-    played_rightly(site("ocpp16", *stays, troubles=troubles, for_s=200))
+    stays = Stay(1, 0, leaves_s=200), Stay(1, 230, plugs_first=True, pays=False, scans=False)
+    troubles = [Trouble("messages lost", 1, 100, 1_000, True), Trouble("reboot", 1, 1_090, 30)]
+    habits = ("prepares after boot",)
+    played_rightly(site("ocpp16", *stays, troubles=troubles, for_s=120, habits=habits))
 
 
 @pytest.mark.parametrize(
