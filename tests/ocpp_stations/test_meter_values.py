@@ -579,8 +579,8 @@ class TwicePower(ChargePoint):
     """It tells twice the power that flows; the register is right."""
 
     def sampled(self, plug, context):
-        register, power = super().sampled(plug, context)
-        return [register, power | {"value": str(2 * int(power["value"]))}]
+        register, *powers = super().sampled(plug, context)
+        return [register, *(each | {"value": str(2 * int(each["value"]))} for each in powers)]
 
 
 @pytest.mark.parametrize("kind", [BelowZero, PassesTheEnd, BeginAlone, NoNumber, TwicePower])

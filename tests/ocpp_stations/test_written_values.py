@@ -106,9 +106,8 @@ class WithoutNames(ChargePoint):
     """No value names its measurand; the unit tells register, power and voltage apart."""
 
     def sampled(self, plug, context):
-        register, power = super().sampled(plug, context)
-        values = (register["value"], "Wh"), (power["value"], "W"), ("230", "V")
-        return [{"value": value, "unit": unit} for value, unit in values]
+        values = [*super().sampled(plug, context), {"value": "230", "unit": "V"}]
+        return [{"value": each["value"], "unit": each["unit"]} for each in values]
 
 
 class SixteenBits(RegisterAlone):
