@@ -136,7 +136,7 @@ class NodeSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     changes: str | None = None
     """The address at which devices that do not know this node's key fetch the signed changes beside
     `policy_file`, such as `tcp://*:5603`. Without it, the node opens no further port."""
-    public: bool = True
+    public: bool = False
     """Whether every client may read all transactions and balances, as in a laboratory. Otherwise
     only the node, the validators and the treasury do."""
     settle_by_payee: bool = False

@@ -114,6 +114,18 @@ CLOCK_WRONG = AlertKind(
     " by the clock, so a large difference stops sales.",
 )
 
+PROGRAM_OUTDATED = AlertKind(
+    code="program-outdated",
+    severity=Severity.SOON,
+    sales=Sales.LIMITED,
+    cause="the node refuses the programs of {count} of the accounts as too old",
+    remedy="ask their owners to upgrade",
+    meaning="Programs up to 0.12.0 cannot use a private ledger. The node's log names their"
+    " accounts. The alert ends when they are upgraded, or nine minutes after their last try.",
+    steps="Ask their owners to upgrade. Until then, you can write `public = true` into `node.toml`"
+    " and restart the node, which shows all payments to all members.",
+)
+
 DEBTS_OVERDUE = AlertKind(
     code="debts-overdue",
     severity=Severity.SOON,

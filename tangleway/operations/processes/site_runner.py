@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import dataclasses
 import socket
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, suppress
@@ -21,6 +22,7 @@ from tangleway.operations.processes.part_runner import PartRunner, emit, warn
 from tangleway.operations.processes.runner_watch import RunnerWatch
 from tangleway.operations.sites import local_ledger
 from tangleway.operations.sites.barrier_uptime import record_uptime
+from tangleway.operations.sites.broker_password import add_password
 from tangleway.operations.sites.edits import edit_warnings, removed_sellers
 from tangleway.operations.sites.emulation import emulated_lanes, emulated_stations
 from tangleway.operations.sites.kiosk_money import KioskMoney
@@ -28,7 +30,7 @@ from tangleway.operations.sites.open_sales import OpenSales, open_sales
 from tangleway.operations.sites.own_ledger import on_own_ledger
 from tangleway.operations.sites.preparing import founding_seller, prepare, write_parts
 from tangleway.operations.sites.removed_parts import write_removed_parts
-from tangleway.operations.sites.site_file import PartSettings
+from tangleway.operations.sites.site_file import PartSettings, read_parts
 from tangleway.runtime import (
     BrokerUnavailableError,
     EndpointInUseError,
@@ -127,6 +129,9 @@ class SiteRunner:
         if site.layout.has_own_ledger:
             await self._runner.start(running, [local_ledger.node_part(data)])
             await local_ledger.check_against_ledger(site.sellers[founder], folder=data)
+            if await add_password(site):
+                site = read_parts(dataclasses.replace(site.layout))
+                self._site = site
         parts = write_parts(site)  # A kiosk moves only to a ledger that has started.
         parts += write_removed_parts(site, removed)
         await self._start_broker(running)
@@ -165,7 +170,8 @@ class SiteRunner:
         layout = self._site.layout
         broker = self._site.common.broker
         if "broker" not in layout.table:
-            await running.enter_async_context(local_broker(broker.port))
+            login = (broker.user, broker.password or "") if broker.user else None
+            await running.enter_async_context(local_broker(broker.port, login=login))
         elif self._site.starts_broker:
             try:
                 await running.enter_async_context(local_broker(broker.port))

@@ -31,7 +31,7 @@ from tests.integration.support.mill import card_of
 from tests.integration.support.whole_site import owner_in, released_sources
 from tests.released.releases import LAST_RELEASE
 from tests.support.processes.running_command import run_here
-from tests.support.processes.servers import NETWORK, PATIENCE_S
+from tests.support.processes.servers import NETWORK, PATIENCE_S, live_node
 
 PROJECT = Path(__file__).parents[3]
 
@@ -66,6 +66,13 @@ slice_wh = 120
 pricing = { load_percent = 0, tariff = { elements = [{ kind = "energy", price = 400000 }] } }
 outlets = [{ name = "1", power_w_max = 11000 }, { name = "2", power_w_max = 11000 }]
 """
+
+
+@pytest.fixture
+async def bank(tmp_path: Path) -> AsyncIterator[Bank]:
+    """Yield the bank of a public ledger: a private one refuses the last release."""
+    with live_node(tmp_path / "node", settings="public = true\n") as node:
+        yield await Bank.open(node)
 
 
 @pytest.fixture(scope="module")

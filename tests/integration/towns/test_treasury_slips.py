@@ -177,4 +177,4 @@ def test_after_ctrl_c_each_payment_is_named_with_a_command_that_looks_it_up(tmp_
         ]
         town.type("validator --name city --join street/invitation.toml &")
         answers = [town.type(each) for each in checks]
-    assert answers == [f"the payment of {each}.00 € is final\n" for each in (7, 2, 5)]
+    assert answers == ["the payment is final\n"] * 3, "only its parties see the sum"

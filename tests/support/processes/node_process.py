@@ -60,6 +60,7 @@ class NodeSite:
             "network": "street",
             "key_file": "node.key",
             "genesis_file": "genesis",
+            "public": True,  # a laboratory, whose validators need not be in its policy
             "engine": "sodium",  # lanes take half a second more to start
         }
         text = dump(NodeSettings(**{**values, "data": "data", **settings}))
