@@ -19,7 +19,7 @@ RELEASED = recorded("notifications")
 
 ENDS = {
     "charger": "Ended: 1, 2: station 'CP1' is not connected",
-    "kiosk": "Ended: members: members.csv, row 2 (Al)",
+    "kiosk": "Ended: members: a row of the members' file cannot be used",
     "town": "Ended: bridge: is silent",
 }
 

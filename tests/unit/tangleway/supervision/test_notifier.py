@@ -198,12 +198,13 @@ async def test_closing_a_faulty_outlet_is_no_all_clear(bench):
     bench.restart()
     bench.raise_alert("2", closed)
     await bench.wait(3600)
-    assert bench.posts[1:] == [f"outlet 2: {closed}"]
+    told = "outlet 2: this place is closed by staff: to sell again, resume it"
+    assert bench.posts[1:] == [told]
     assert bench.headers["Priority"] == "low"
 
     bench.faults.clear()
     await bench.wait(300)
-    assert bench.posts[2:] == [f"Ended: outlet 2: {DEAD_METER}\nEnded: outlet 2: {closed}"]
+    assert bench.posts[2:] == [f"Ended: outlet 2: {DEAD_METER}\nEnded: {told}"]
 
 
 async def test_a_restart_neither_ends_nor_repeats_an_alert(bench):
