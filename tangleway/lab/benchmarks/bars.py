@@ -111,6 +111,8 @@ MEANINGS: Mapping[str, str] = {
     "study.operator_s": "the same depot, under a grid `operator`",
     "study.replay": "`tw.replay` with a control function: a month of 100 cars a day",
     "study.replay_large": "the same: three days of 1,000 cars, unrounded times, with `step_s`",
+    "study.replay_scarce": "no function, no `step_s`, and scarce power: 20 days of 150 cars",
+    "export.year_s": "`sessions export --by month` of 50,000 sales: processor time",
     "channels.five_p99_ms": "data channel: 5,000 messages/s to 5 readers, p99",
     "channels.many_p99_ms": "100 messages/s to 200 readers, of which 20 decode at once, p99",
     "growth.rate_ratio": "rate at 5 million transactions ÷ at 100,000, which should be 0.8 or more",

@@ -45,6 +45,12 @@ def _run_idle(options: Options) -> list[Result]:
     return whole_site.run_idle(options)
 
 
+def _run_export(options: Options) -> list[Result]:
+    from tangleway.lab.benchmarks import export  # the same
+
+    return export.run(options)
+
+
 def _run_cars(options: Options) -> list[Result]:
     from tangleway.lab.benchmarks import cars  # the same
 
@@ -67,6 +73,7 @@ CATALOGUE: dict[str, Callable[[Options], list[Result]]] = {
     "start": _run_start,
     "idle": _run_idle,
     "study": study.run,
+    "export": _run_export,
     "fairness": fairness.run,
     "channels": channels.run,
     "dashboard": dashboard.run,

@@ -2,7 +2,10 @@
 
 Its arguments are the simulator (`tangleway` or `acn`), the cars a day, the days, and `rounded` or
 `unrounded` for the sessions' times. Both simulators get the same sessions and the same function,
-every quarter hour. It imports only the one that it runs, so ACN-Sim may be in another environment.
+every quarter hour. With `scarce` instead, times are unrounded, and cars share too little power
+equally: ACN-Sim every quarter hour, and Tangleway at each event, without a function.
+
+It imports only the simulator that it runs, so ACN-Sim may be in another environment.
 When its modules are loaded, it prints a line, and waits for one before it measures.
 """
 
@@ -13,6 +16,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
+from functools import partial
 from importlib import import_module
 from typing import Any, NamedTuple
 
@@ -21,6 +25,7 @@ HOUR_S = 3_600
 DAY_S = 86_400
 OUTLET_W = 11_000
 LIMIT_PER_CAR_W = 1_000
+SCARCE_PER_CAR_W = 600
 VOLTS = 690
 """Three phases of 230 V: ACN-Sim counts in amperes."""
 
@@ -62,7 +67,19 @@ def earliest_first(
     return watts
 
 
-def with_tangleway(sessions: list[WorkplaceSession], limit_w: int) -> float:
+def equal_shares(
+    cars: Iterable[tuple[float, str, float]], limit_w: float, period_s: float
+) -> dict[str, float]:
+    """Return watts by outlet like `earliest_first`; what a car does not need goes to the others."""
+    asked = sorted((min(OUTLET_W, wh * HOUR_S / period_s), outlet) for _, outlet, wh in cars)
+    watts = {}
+    for served, (asked_w, outlet) in enumerate(asked):
+        watts[outlet] = min(asked_w, limit_w / (len(asked) - served))
+        limit_w -= watts[outlet]
+    return watts
+
+
+def with_tangleway(sessions: list[WorkplaceSession], limit_w: int, *, is_scarce: bool) -> float:
     """Return the delivered energy. [kWh]"""
 
     def control(site: Any) -> dict[str, float]:  # noqa: ANN401 (Tangleway may be missing here)
@@ -76,18 +93,18 @@ def with_tangleway(sessions: list[WorkplaceSession], limit_w: int) -> float:
     step_s = STEP_S if any(each.arrival_s % STEP_S for each in sessions) else None
     from tangleway.scripting.replaying import replay  # ACN-Sim's Python has no Tangleway.
 
-    run = replay(
-        rows, limit_kw=limit_w / 1_000, max_kw=OUTLET_W / 1_000, control=control, step_s=step_s
-    )
+    play = partial(replay, rows, limit_kw=limit_w / 1_000, max_kw=OUTLET_W / 1_000)
+    run = play() if is_scarce else play(control=control, step_s=step_s)
     return float(sum(row["kwh"] for row in run.sessions))
 
 
-def with_acn(sessions: list[WorkplaceSession], limit_w: int) -> float:
+def with_acn(sessions: list[WorkplaceSession], limit_w: int, *, is_scarce: bool) -> float:
     """Return the delivered energy. [kWh]"""
+    share = equal_shares if is_scarce else earliest_first
 
     def schedule(active: Iterable[Any]) -> dict[str, list[float]]:
         cars = ((each.departure, each.station_id, 1_000 * each.remaining_demand) for each in active)
-        return {name: [w / VOLTS] for name, w in earliest_first(cars, limit_w, STEP_S).items()}
+        return {name: [w / VOLTS] for name, w in share(cars, limit_w, STEP_S).items()}
 
     acn = import_module("acnportal.acnsim")
     rule = import_module("acnportal.algorithms").BaseAlgorithm()
@@ -129,6 +146,8 @@ def rate_of(
 if __name__ == "__main__":
     simulator = {"tangleway": with_tangleway, "acn": with_acn}[sys.argv[1]]
     daily = int(sys.argv[2])
-    grid = {"rounded": STEP_S, "unrounded": 1}[sys.argv[4]]
+    grid = {"rounded": STEP_S, "unrounded": 1, "scarce": 1}[sys.argv[4]]
     table = random_sessions(daily, int(sys.argv[3]), grid_s=grid)
-    json.dump(rate_of(simulator, table, daily * LIMIT_PER_CAR_W), sys.stdout)
+    scarce = sys.argv[4] == "scarce"
+    limit = daily * (SCARCE_PER_CAR_W if scarce else LIMIT_PER_CAR_W)
+    json.dump(rate_of(partial(simulator, is_scarce=scarce), table, limit), sys.stdout)

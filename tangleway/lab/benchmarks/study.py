@@ -36,6 +36,8 @@ WALLBOXES = 20
 WALLBOXES_QUICK = 2
 WALLBOX_DAYS = 14
 REPLAY_DAYS = 30
+SCARCE_CARS = 150
+SCARCE_DAYS = 20
 LARGER = 10
 """The large town has so many times the cars."""
 
@@ -61,13 +63,14 @@ def run(options: Options) -> list[Result]:
     Returns:
         ``study.day_s``, ``study.large_s``, ``study.large_mb``, ``study.stays_s``,
         ``study.weeks_ms``, ``study.turns_s``, ``study.sun_s``, ``study.operator_s``,
-        ``study.replay`` and ``study.replay_large``.
+        ``study.replay``, ``study.replay_large`` and ``study.replay_scarce``.
     """
     cars = CARS_QUICK if options.is_quick else CARS
+    scarce_cars = CARS_QUICK if options.is_quick else SCARCE_CARS
     acn_python = os.environ.get("ACN_PYTHON") or (sys.executable if find_spec("acnportal") else "")
     ours = _Simulator("tangleway", sys.executable)
     acn = _Simulator("acn", acn_python)
-    day, large, replay, replay_large = (Rounds[Figures]() for _ in range(4))
+    day, large, replay, replay_large, scarce = (Rounds[Figures]() for _ in range(5))
     stays = Rounds[float]()
     weeks = Rounds[float]()
     depots = {setting: Rounds[float]() for setting in depot_nights.SETTINGS}
@@ -79,6 +82,7 @@ def run(options: Options) -> list[Result]:
         _measure_replays(
             replay_large, (ours, acn), (LARGER * cars, REPLAY_DAYS // LARGER, "unrounded")
         )
+        _measure_replays(scarce, (ours, acn), (scarce_cars, SCARCE_DAYS, "scarce"))
         _measure_stays(stays, options)
         _measure_weeks(weeks, options)
         if done < LONG_RUNS:
@@ -107,6 +111,12 @@ def run(options: Options) -> list[Result]:
                 figure=itemgetter("rate"),
             )
             for name, rounds in (("study.replay", replay), ("study.replay_large", replay_large))
+        ),
+        scarce.result(
+            "study.replay_scarce",
+            unit="sessions/s",
+            peer_name="ACN-Sim, equal shares each quarter hour",
+            figure=itemgetter("rate"),
         ),
     ]
 

@@ -14,6 +14,8 @@ from msgspec.structs import replace
 
 from tangleway.basics.process_lock import ProcessLock
 from tangleway.cli.command import run_command
+from tangleway.lab.benchmarks import past_sales
+from tangleway.lab.benchmarks.past_sales import rows
 from tangleway.negotiation import (
     Bill,
     DialogueState,
@@ -30,7 +32,6 @@ from tangleway.negotiation import (
 from tangleway.runtime import JournalDamagedError, JournalReader, SqlJournal
 from tangleway.runtime.journal.sql_journal import read_sessions
 from tests.integration.accounting import year_of_sales
-from tests.integration.accounting.year_of_sales import rows
 from tests.released.releases import STORED
 from tests.released.stored import put_back
 from tests.support.processes.counted_rows import counting_rows
@@ -283,6 +284,6 @@ def test_year_of_sales_takes_under_10_kb_each_and_startup_reads_few_rows(tmp_pat
     """The next sale's receipt is issued only after all the start's work in the background."""
     assert year_of_sales.build(tmp_path) < year_of_sales.SALES * 10_000
 
-    with counting_rows(tmp_path) as counts, year_of_sales.running_site(tmp_path):
-        asyncio.run(year_of_sales.buy(tmp_path, [2_000]))
+    with counting_rows(tmp_path) as counts, past_sales.running_site(tmp_path):
+        asyncio.run(past_sales.buy(tmp_path, [2_000]))
     assert 0 < sum(counts) < 3 * SALES_A_WEEK

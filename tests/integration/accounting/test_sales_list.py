@@ -21,11 +21,11 @@ from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.model import new_model, sales_total
 from tangleway.dashboard.past_sales import JournalSales
 from tangleway.dashboard.periods import DAY, MONTH, WEEK, Period
+from tangleway.lab.benchmarks import past_sales
 from tangleway.negotiation import Service
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.accounts import save_period
 from tangleway.runtime.sessions.refunds import ALREADY_REFUNDED
-from tests.integration.accounting import year_of_sales
 from tests.integration.support.dated_sales import AMSTERDAM, SQUARE, at, refund, sell
 from tests.integration.support.exported_sales import entry_of
 from tests.support.patience import until
@@ -205,8 +205,8 @@ async def test_refund_reason_comes_from_the_staff_command_that_actually_paid_it(
 
 
 async def test_refund_made_in_the_dashboard_reaches_the_site_and_all_totals(tmp_path):
-    with year_of_sales.running_site(tmp_path), using_currency(TOKENS):
-        await year_of_sales.buy(tmp_path, [2_000])
+    with past_sales.running_site(tmp_path), using_currency(TOKENS):
+        await past_sales.buy(tmp_path, [2_000])
         app = dashboard(tmp_path, time.time_ns() // 1_000)
         async with app.run_test(size=(80, 24)) as pilot:
             await until(lambda: "1 sale for 0.8" in picture(app), "the sale")

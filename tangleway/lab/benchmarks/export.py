@@ -1,0 +1,65 @@
+"""The benchmark of accounting: the processor time of its commands, at a site with a long past."""
+
+import asyncio
+import csv
+import resource
+import subprocess
+import tempfile
+from pathlib import Path
+
+from ledger_core import CheckFailedError
+from tangleway.lab.benchmarks import past_sales
+from tangleway.lab.benchmarks.charging_site import TANGLEWAY
+from tangleway.lab.benchmarks.options import Options
+from tangleway.lab.benchmarks.report import Result
+from tangleway.lab.benchmarks.rounds import Rounds
+
+SALES = 50_000
+SALES_QUICK = 200
+
+
+def run(options: Options) -> list[Result]:
+    """Export a year's totals by month, beside the same command for a day without sales.
+
+    Returns:
+        ``export.year_s``.
+
+    Raises:
+        CheckFailedError: The export has failed, or lacks sales.
+    """
+    count = SALES_QUICK if options.is_quick else SALES
+    rounds = Rounds[float]()
+    with tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name:
+        folder = Path(name)
+        options.progress(0, options.runs, "selling, and copying the sales")
+        with past_sales.running_site(folder):
+            asyncio.run(past_sales.buy(folder, past_sales.CHARGES_WH))
+        past_sales.copy_sales(folder / "data", count - len(past_sales.CHARGES_WH))
+
+        for done in range(options.runs):
+            options.progress(done, options.runs, "exporting")
+            rounds.measure(
+                lambda: _export_s(folder, count),
+                lambda: _export_s(folder, 0, last_day="2000-01-01"),
+            )
+    options.progress(options.runs, options.runs, "done")
+    return [rounds.result("export.year_s", unit="s", peer_name="an export without sales")]
+
+
+def _export_s(folder: Path, count: int, *, last_day: str = "9999-12-31") -> float:
+    """Return the processor time of an export that must have `count` sales. [s]"""
+    words = ["sessions", "export", str(folder), "--by", "month", "--until", last_day]
+    before_s = _children_s()
+    done = subprocess.run(  # noqa: S603 (our own program)
+        [*TANGLEWAY, *words], capture_output=True, text=True, check=False
+    )
+    used_s = _children_s() - before_s
+    exported = sum(int(row["sales"] or 0) for row in csv.DictReader(done.stdout.splitlines()))
+    if done.returncode or exported != count:
+        raise CheckFailedError(f"the export has {exported} of {count} sales: {done.stderr.strip()}")
+    return used_s
+
+
+def _children_s() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
