@@ -89,6 +89,8 @@ class MonthBooks:
         self.holders: set[bytes] = set()
         """The accounts that have ever got credit."""
         self.cash_outs: list[TreasuryPayment] = []
+        self.all_cash_outs: list[TreasuryPayment] = []
+        """Those of any month."""
         self.top_ups: list[TreasuryPayment] = []
 
         for row in snapshot.accounts if snapshot else ():
@@ -173,6 +175,7 @@ class MonthBooks:
         elif payment.payee in self._treasuries:
             payers = BookColumn.CASH_OUTS
             self.cash_outs += self._if_in_month(payment, payment.payer)
+            self.all_cash_outs.append(_treasury_payment(payment, payment.payer))
 
         is_earlier = payment.at_us < self._month_us.start
         is_in_snapshot = payment.position < self._snapshot_size
@@ -186,7 +189,9 @@ class MonthBooks:
                 self._sums[key][column] += -change if column in DEBITS else change
 
     def _if_in_month(self, payment: _Payment, account: bytes) -> list[TreasuryPayment]:
-        if payment.at_us not in self._month_us:
-            return []
-        reference = payment.id.hex()[:REFERENCE_DIGITS]
-        return [TreasuryPayment(payment.at_us, account, payment.amount, reference)]
+        return [_treasury_payment(payment, account)] if payment.at_us in self._month_us else []
+
+
+def _treasury_payment(payment: _Payment, account: bytes) -> TreasuryPayment:
+    reference = payment.id.hex()[:REFERENCE_DIGITS]
+    return TreasuryPayment(payment.at_us, account, payment.amount, reference)

@@ -89,6 +89,12 @@ class Movement(NamedTuple):
         return self.stated or ((paid, paid - self.on_ledger) if self.is_refund else (0, paid))
 
     @property
+    def amount(self) -> int:
+        """The change of `kept`, rounded as on its document; negative for a refund. [base units]"""
+        before, after = map(self.origin.currency.round, self.kept)
+        return after - before
+
+    @property
     def outlet(self) -> str:
         """The outlet, bay or gate, after the site."""
         bay = self.sale.terms.bay if self.sale.terms else ""

@@ -54,7 +54,7 @@ class AccountTables:
     """
 
     def __init__(self, movements: Sequence[Movement], seller: RecordSettings | None = None) -> None:
-        self._movements = movements
+        self.movements = movements
         self.members: Mapping[str, str] = {}
         """The member of each sale on account, by its dialogue."""
         currencies = {each.origin.currency for each in movements} or {currency_in_use()}
@@ -72,7 +72,7 @@ class AccountTables:
         used = (*map(self._taxes_of, movements), self._usual_taxes) if is_taxed else ()
         rates = dict.fromkeys(used)
         self._taxes = list(dict.fromkeys(_tax_name(tax) for each in rates for tax in each))
-        self._tax_head = (
+        self.tax_head = (
             *([f"value in {self._token_currency.code}"] if self._token_currency else []),
             *(["net"] if self._taxes else []),
             *self._taxes,
@@ -84,11 +84,11 @@ class AccountTables:
 
     @property
     def has_taxed_receipts(self) -> bool:
-        return any(each.document and each.document.content.taxes for each in self._movements)
+        return any(each.document and each.document.content.taxes for each in self.movements)
 
     @property
     def sale_count(self) -> int:
-        return sum(each.is_sale for each in self._movements)
+        return sum(each.is_sale for each in self.movements)
 
     @property
     def unbilled(self) -> list[Movement]:
@@ -96,7 +96,7 @@ class AccountTables:
         return [each for each in self._on_account() if not each.document and _is_worth_a_cent(each)]
 
     def _on_account(self) -> list[Movement]:
-        return [each for each in self._movements if self._member_of(each) and not each.other]
+        return [each for each in self.movements if self._member_of(each) and not each.other]
 
     def _member_of(self, each: Movement) -> str:
         named = each.document.member if each.document else ""
@@ -107,14 +107,14 @@ class AccountTables:
         head = (
             *("began", "ended", "site", "place", "service", "kWh", "hours"),
             *("start fee", "price", "at least", self._money, "given back", "buyer", "session"),
-            *("receipt", "kind", *self._tax_head, *ORIGIN_HEAD, "clock", "number"),
+            *("receipt", "kind", *self.tax_head, *ORIGIN_HEAD, "clock", "number"),
         )
-        if any(each.sale.service is Service.TOLL for each in self._movements):
+        if any(each.sale.service is Service.TOLL for each in self.movements):
             rows = (
-                (*self._movement_row(it), it.vehicle_class, it.payment) for it in self._movements
+                (*self._movement_row(it), it.vehicle_class, it.payment) for it in self.movements
             )
             return self._table("sales", (*head, "class", "payment"), rows)
-        rows = ((*self._movement_row(each), each.payment) for each in self._movements)
+        rows = ((*self._movement_row(each), each.payment) for each in self.movements)
         return self._table("sales", (*head, "payment"), rows)
 
     def totals_table(self, by: str) -> SalesTable:
@@ -122,7 +122,7 @@ class AccountTables:
         if by == "member":
             return self._members_table()
         rows = []
-        real = [each for each in self._movements if each.other != TEST]
+        real = [each for each in self.movements if each.other != TEST]
         for name, group in _grouped(real, PERIODS[by]):
             for other, part in _grouped(group, lambda each: each.other):
                 rows.append(self._totals_row(f"{other} {name}" if other else name, part))
@@ -133,7 +133,7 @@ class AccountTables:
             rows += [self._rounding_row(*each) for each in _grouped(in_cents, lambda _: ROUNDING)]
 
         head = (by, "sales", "kWh", "hours", self._money, "given back")
-        return self._table(by, (*head, *self._tax_head, *ORIGIN_HEAD), rows)
+        return self._table(by, (*head, *self.tax_head, *ORIGIN_HEAD), rows)
 
     def _members_table(self) -> SalesTable:
         """Return each member's totals of each month; the last column is the sum of the bill."""
@@ -148,7 +148,7 @@ class AccountTables:
                 due = _money_cell(paid - refunded, currency)
                 rows.append((name, *self._totals_row(month, group), due))
         head = ("member", "month", "sales", "kWh", "hours", self._money, "given back")
-        return self._table("member", (*head, *self._tax_head, *ORIGIN_HEAD, "to bill"), rows)
+        return self._table("member", (*head, *self.tax_head, *ORIGIN_HEAD, "to bill"), rows)
 
     def _table(
         self, name: str, head: tuple[str, ...], rows: Iterable[tuple[Cell, ...]]
@@ -167,13 +167,18 @@ class AccountTables:
             *(sale.service, *_quantities([each]), *_prices(each), *_payments([each])),
             *(sale.buyer, sessions, sale.dialogue[:RECEIPT_NUMBER_DIGITS]),
             each.kind,
-            *(*self._tax_cells([each]), *_origin_cells([each]), " to ".join(map(str, offsets))),
+            *(
+                *self.tax_cells([each], each.origin.currency),
+                *_origin_cells([each]),
+                " to ".join(map(str, offsets)),
+            ),
             each.document.number if each.document else "",
         )
 
     def _totals_row(self, name: Cell, group: list[Movement]) -> tuple[Cell, ...]:
         count = sum(each.is_sale for each in group)
-        sums = (*_quantities(group), *_payments(group), *self._tax_cells(group))
+        taxes = self.tax_cells(group, group[0].origin.currency)
+        sums = (*_quantities(group), *_payments(group), *taxes)
         return name, count, *sums, *_origin_cells(group)
 
     def _rounding_row(self, name: Cell, group: list[Movement]) -> tuple[Cell, ...]:
@@ -185,14 +190,13 @@ class AccountTables:
         more_paid = currency.round(paid) - cents_paid
         more_kept = currency.round(paid - refunded) - (cents_paid - cents_refunded)
         sums = (_money_cell(each, currency) for each in (more_paid, more_paid - more_kept))
-        return name, "", "", "", *sums, *[""] * len(self._tax_head), *_origin_cells(group)
+        return name, "", "", "", *sums, *[""] * len(self.tax_head), *_origin_cells(group)
 
-    def _tax_cells(self, group: list[Movement]) -> list[Cell]:
-        """Return the cells below `_tax_head`: by how much the movements change each."""
-        own = group[0].origin.currency
+    def tax_cells(self, group: Sequence[Movement], own: Currency) -> list[Cell]:
+        """Return the cells below `tax_head`: by how much movements in `own` change each."""
         currency, price = (own, Decimal(1)) if own else (self._token_currency, self._token_price)
         if not currency:
-            return [""] * len(self._tax_head)
+            return [""] * len(self.tax_head)
 
         gross = 0
         taxes = dict.fromkeys(self._taxes, 0)
@@ -208,6 +212,10 @@ class AccountTables:
         sums = [gross] if self._token_currency else []
         sums += [gross - sum(taxes.values()), *taxes.values()] if taxes else []
         return [_money_cell(each, currency) for each in sums]
+
+    def tax_names(self, movement: Movement) -> str:
+        """Return the rates of a movement, such as `VAT 19 %`."""
+        return " and ".join(map(_tax_name, self._taxes_of(movement)))
 
     def _taxes_of(self, movement: Movement) -> tuple[TaxSettings, ...]:
         return self._usual_taxes if movement.taxes is None else movement.taxes
@@ -302,6 +310,11 @@ def _origin_cells(group: list[Movement]) -> tuple[str, str, str]:
 
 def _name_of(currency: Currency) -> str:
     return currency.code or "tokens"
+
+
+def exact_cell(amount: int) -> Decimal:
+    """Return an amount with two decimals, or with all that it needs. [base units]"""
+    return Decimal(amount) / TOKEN + Decimal("0.00")
 
 
 def _money_cell(amount: int, currency: Currency) -> Decimal:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from ledger_core import TanglewayError
+from ledger_core import KeyPair, TanglewayError
 from tangleway.settings import FilePath, read_key
 
 
@@ -50,10 +50,14 @@ class SalesFiles(NamedTuple):
 
     @property
     def keys(self) -> set[bytes]:
-        """The public keys in the key file and in its predecessors, as far as they can be read."""
-        keys = set[bytes]()
+        return {each.public_key for each in self.key_pairs}
+
+    @property
+    def key_pairs(self) -> list[KeyPair]:
+        """The keys in the key file and in its predecessors, as far as they can be read."""
+        keys = []
         if (file := self.key_file) is not None:
             for each in (file, *file.parent.glob(f"{file.name}.until-*")):
                 with suppress(TanglewayError):
-                    keys.add(read_key(each).public_key)
+                    keys.append(read_key(each))
         return keys

@@ -140,12 +140,18 @@ class SalesList:
             for each in movements
             if each.document and each.document.site and not each.document.member
         }
+        # Other receipts name their member, and the kiosk's table of them grows forever.
+        lacks_member = any(
+            not it.document or (it.document.card == ON_ACCOUNT and not it.document.member)
+            for it in movements
+        )
         buyers: dict[str, str] = {}
         for journal in self._kiosks if bought else ():
             with suppress(TanglewayError):  # The kiosk may run as another user.
                 numbers = load_add_on("kiosk", "cards").card_numbers(journal, bought)
                 buyers |= {bought[sale]: f"card {number}" for sale, number in numbers.items()}
-                buyers |= load_add_on("kiosk", "members").members_by_dialogue(journal)
+                if lacks_member:
+                    buyers |= load_add_on("kiosk", "members").members_by_dialogue(journal)
         return buyers
 
 
@@ -157,8 +163,7 @@ def _row(
     currency = each.origin.currency
     about = SERVICES[sale.service]
     tariff = sale.terms.tariff if sale.terms else None
-    before, after = each.kept
-    amount = currency.round(after) - currency.round(before)
+    amount = each.amount
     is_sale = each.is_sale
     bay = sale.terms.bay if sale.terms else ""
     is_lost_ticket = document is not None and document.content.place == LOST_TICKET

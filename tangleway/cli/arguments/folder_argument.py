@@ -31,6 +31,7 @@ OPTIONS: dict[tuple[str, ...], tuple[str, ...]] = {
     ("receipt", "show"): ("--data",),
     ("sessions", "export"): ("--data",),
     ("sessions", "list"): ("--data",),
+    ("sessions", "month"): ("--data",),
     ("sessions", "shrink"): ("--data",),
     ("sessions", "blocked"): ("--data",),
 }

@@ -8,7 +8,6 @@ import os
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from decimal import Decimal
 from pathlib import Path
 from typing import Annotated
 
@@ -17,7 +16,6 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import (
-    TOKEN,
     CheckFailedError,
     InputError,
     currency_called,
@@ -27,8 +25,8 @@ from ledger_core import (
 )
 from ledger_core.units import US_PER_S
 from tangleway import kiosk
+from tangleway.accounting.card_accounts import bookings_table
 from tangleway.basics.terminal_lines import remark, say, say_json
-from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.cli.arguments.options import Json, user_name
 from tangleway.cli.kiosk.desk import (
     CodeFile,
@@ -68,8 +66,6 @@ By = Annotated[
     str, Option(metavar="NAME", help="Who does this, if several people share your account.")
 ]
 Why = Annotated[str, Option(metavar="TEXT", help="Why; the book of cards keeps it.")]
-
-BOOKING_HEAD = ("time", "card", "booking", "amount", "owed", "currency", "into", "by", "reason")
 
 verbs = typer.Typer(rich_markup_mode=None)
 
@@ -189,8 +185,6 @@ def bookings(
     """Export the book of cards: who did what, and what all cards were owed afterwards."""
     if since and until and until < since:
         raise InputError("--until is before --since: correct the dates")
-    first = since.date() if since else dt.date.min
-    last = until.date() if until else dt.date.max
     settings = kiosk_settings(config)
     book = _book(settings)
     zone = _zone(settings)
@@ -198,17 +192,10 @@ def bookings(
     if name and all(each.number != number for each in book.cards):
         number = ask_kiosk(settings, FindCard(card=name)).number
 
-    owed = 0
-    rows = list[tuple[Cell, ...]]()
-    for each in book.bookings:
-        owed += each.owed_change
-        moment = _local(each.at_us, zone)
-        numbers = each.numbers
-        if first <= moment.date() <= last and (not name or number in numbers):
-            sums = (Decimal(each.amount) / TOKEN, Decimal(owed) / TOKEN)
-            rest = (currency_in_use().code or "tokens", numbers[1], each.by, each.reason)
-            rows.append((moment.replace(tzinfo=None), numbers[0], each.kind, *sums, *rest))
-    write_table(SalesTable("bookings", BOOKING_HEAD, rows, has_cents=True), output, form)
+    table = bookings_table(
+        book, since=since and since.date(), until=until and until.date(), zone=zone, number=number
+    )
+    write_table(table, output, form)
 
 
 @verbs.command(epilog="Example: tangleway kiosk block kiosk.toml 3f9a12c4 --reason lost")

@@ -45,7 +45,7 @@ class _Seller(msgspec.Struct, frozen=True, kw_only=True):
     ledger: LedgerSettings
 
 
-class _Owner(NamedTuple):
+class AccountOwner(NamedTuple):
     network: KnownNetwork
     folder: Path
     accounts: dict[str, KeyPair]
@@ -68,7 +68,7 @@ def cash_out(
 
     The seller may be running. Refunds are paid from the same account, so leave enough for them.
     """
-    owner = _owner_at(seller)
+    owner = owner_at(seller)
     node = owner.network.node
     network = owner.network.name
     treasury, balances = run_with_node(node, network, partial(_look_up, owner=owner))
@@ -113,7 +113,7 @@ def _shares(typed: str, balances: dict[str, int]) -> dict[str, int]:
 
 
 async def _look_up(
-    client: LedgerClient, teller: Teller, *, owner: _Owner
+    client: LedgerClient, teller: Teller, *, owner: AccountOwner
 ) -> tuple[bytes, dict[str, int]]:
     """Return the treasury's current key, and the owner's balances."""
     await teller.network_number()
@@ -129,12 +129,12 @@ async def _look_up(
     return treasury, {name: (await client.account(key.public_key)).balance for name, key in keys}
 
 
-def _owner_at(path: Path) -> _Owner:
+def owner_at(path: Path) -> AccountOwner:
     if (site := whole_site(path)) is not None:
         if site.has_own_ledger:
             raise InputError(f"{path} has joined no network, so no treasurer owes it anything")
         sellers = [site.load(each, _Seller, is_part=True) for each in site.sellers]
-        return _Owner(
+        return AccountOwner(
             *joined_network(site), {each.name: read_key(each.key_file) for each in sellers}
         )
 
@@ -142,11 +142,11 @@ def _owner_at(path: Path) -> _Owner:
     if "key" in read_table(file):
         card = read_card(file)
         network = KnownNetwork(card.network, node_of_card(card))
-        return _Owner(network, file.parent, {file.name: card.key_pair})
+        return AccountOwner(network, file.parent, {file.name: card.key_pair})
     seller = load(file, _Seller, is_part=True)
     seller.ledger.check_node_key()
     network = KnownNetwork(seller.network, node_in(seller.ledger))
-    return _Owner(network, file.parent, {seller.name: read_key(seller.key_file)})
+    return AccountOwner(network, file.parent, {seller.name: read_key(seller.key_file)})
 
 
 def _settings_in(folder: Path) -> Path:

@@ -1,7 +1,6 @@
 """The verb `ledger statement`: what the treasury owes to each seller and card holder."""
 
 import asyncio
-import calendar
 import datetime as dt
 from functools import partial
 from pathlib import Path
@@ -12,8 +11,9 @@ from typer import Option
 
 from ledger_core import InputError, Policy, RefusedError, log_key, parse_records
 from tangleway.accounting.month_books import PRUNED, MonthBooks
-from tangleway.accounting.sold_sessions import Days
+from tangleway.accounting.sold_sessions import NEVER_US, Days
 from tangleway.basics.terminal_lines import remark, say, say_json
+from tangleway.cli.arguments.month_option import days_of_month
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.ledger.credit import NetworkFolder
 from tangleway.cli.ledger.statement_tables import Statement
@@ -29,12 +29,13 @@ from tangleway.cli.terminal.table_output import (
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
 from tangleway.operations.folders.network_currency import adopt_currency
-from tangleway.operations.folders.network_folder import current_broker
+from tangleway.operations.folders.network_folder import KnownNetwork, current_broker
 from tangleway.operations.folders.owners_network import network_at
 from tangleway.operations.folders.reader_keys import auditor_key
 from tangleway.operations.folders.treasury_keys import treasury_keys
 from tangleway.operations.networks.account_names import AccountKind, AccountNames
 from tangleway.operations.networks.advertised_names import advertised_names
+from tangleway.operations.networks.cash_out_book import CashOut, CashOutBook
 from tangleway.operations.networks.current_keys import CurrentKeys
 from tangleway.runtime.accounts import zone_named
 from tangleway.wallet import Teller
@@ -61,8 +62,8 @@ def statement(
 ) -> None:
     """List what each seller and card holder has got, paid and is owed.
 
-    Asks the network's node, and counts only final payments. The cash-outs are listed with their
-    references, for your bank transfers.
+    Asks the network's node, and counts only final payments. The cash-outs that are still due, of
+    any month, are listed with their references, for your bank transfers.
     """
     if json and (form or output != PRINTED):
         raise InputError("--json is printed: leave out -o and --format")
@@ -71,9 +72,7 @@ def statement(
     adopt_currency(network.currency)
 
     names = AccountNames(folder)
-    sellers = [key for key, each in names.all().items() if each.kind == AccountKind.SELLER]
-    read = partial(_read_books, folder=folder, month_us=days.times_us, sellers=sellers)
-    books = run_with_node(network.node.asked_by(auditor_key(folder)), network.name, read)
+    books, cash_outs = read_treasury(network, folder, month_us=days.times_us)
     if unnamed := {*map(books.current_key, books.sellers)} - names.all().keys():
         broker = current_broker(folder, network)
         try:
@@ -81,12 +80,13 @@ def statement(
         except InputError as error:
             remark(f"tangleway: new sellers have no names: {error}")
 
-    result = Statement(books, names.all(), network=network.name, days=days)
+    result = Statement(books, names.all(), network=network.name, days=days, cash_outs=cash_outs)
     if json:
         say_json({"schema": "tangleway.ledger.statement/1", **result.facts()}, indent=2)
     elif (form or format_of(output)) is TableFormat.XLSX:
         sheets = [result.accounts_table(), result.cash_outs_table()]
-        write_sheets([*sheets, result.top_ups_table()] if top_ups else sheets, output)
+        sheets += [result.top_ups_table()] if top_ups else []
+        write_sheets([*sheets, result.due_table()], output)
     elif form or output != PRINTED:
         write_table(result.top_ups_table() if top_ups else result.accounts_table(), output, form)
     else:
@@ -100,23 +100,40 @@ def _days_of(month: str | None, time_zone: str) -> Days:
         zone = zone_named(time_zone)
     except ValueError as error:
         raise InputError(f"--time-zone: {error}") from error
-    today = dt.datetime.now(zone).date()
+    return days_of_month(month, zone, default=dt.datetime.now(zone).date())
+
+
+def read_treasury(
+    network: KnownNetwork, folder: Path, *, month_us: range | None
+) -> tuple[MonthBooks, list[CashOut]]:
+    """Return a month's books, and the cash-outs of all months, which are saved in the folder.
+
+    Args:
+        month_us: None if only the cash-outs are needed.
+    """
+    names = AccountNames(folder).all()
+    sellers = [key for key, each in names.items() if each.kind == AccountKind.SELLER]
+    times_us = range(NEVER_US, NEVER_US) if month_us is None else month_us
+    read = partial(_read_books, folder=folder, month_us=times_us, sellers=sellers)
+    node = network.node.asked_by(auditor_key(folder))
+    books, cash_outs = run_with_node(node, network.name, read)
     try:
-        first = today.replace(day=1) if month is None else dt.date.fromisoformat(f"{month}-01")
-    except ValueError as error:
-        raise InputError(f"{month!r} is no month: write --month {today:%Y-%m}") from error
-    return Days(first, first.replace(day=calendar.monthrange(first.year, first.month)[1]), zone)
+        CashOutBook(folder).save(cash_outs, is_whole=True)
+    except InputError as error:
+        remark(f"tangleway: the due cash-outs are not saved: {error}")
+    return books, cash_outs
 
 
 async def _read_books(
     client: LedgerClient, teller: Teller, *, folder: Path, month_us: range, sellers: list[bytes]
-) -> MonthBooks:
-    """Add up the final records that the node has."""
+) -> tuple[MonthBooks, list[CashOut]]:
+    """Add up the final records that the node has; see `read_treasury`."""
     await teller.network_number()
     info = await client.info()
     finality = await client.checkpoint()
     end = finality.final_size if finality.quorum else info.size
     snapshot = None
+    complete_us = 0
     if info.first:
         signed = await client.snapshot(
             client.policy or Policy(log_key(info.network, client.node_key))
@@ -125,6 +142,7 @@ async def _read_books(
         if signed is None or (oldest[0].at_us if oldest else signed[0].at_us) >= month_us.start:
             raise RefusedError(PRUNED)
         snapshot = signed[0]
+        complete_us = oldest[0].at_us if oldest else snapshot.at_us
         end = max(end, signed[0].size)
 
     treasuries = await treasury_keys(client, folder)
@@ -148,4 +166,6 @@ async def _read_books(
             "tangleway: transactions that the validators have not signed yet are left out:"
             f" {unsigned}"
         )
-    return books
+    return books, CashOutBook(folder).merged(
+        books.all_cash_outs, genesis_id=info.genesis_id, complete_us=complete_us
+    )

@@ -1,19 +1,23 @@
 """A treasurer's statement as text, as tables for a workbook, and as JSON."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
-from decimal import Decimal
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ledger_core import TOKEN, currency_in_use
+from ledger_core import currency_in_use
 from tangleway.accounting.month_books import BookColumn, MonthBooks, TreasuryPayment
+from tangleway.accounting.sales_accounts import exact_cell
 from tangleway.accounting.sold_sessions import Days
 from tangleway.basics.text_table import table_lines
+from tangleway.basics.visible_text import visible
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.operations.networks.account_names import AccountKind, NamedAccount
+from tangleway.operations.networks.cash_out_book import CashOut
 from tangleway.wallet import encode_address
 
 HEADINGS = tuple(each.replace("_", "-") for each in BookColumn)
+
+PAID_HEAD = ("paid on", "note")
 
 ADDRESS_END = 8
 """How many of its last characters stand for an address in a terminal."""
@@ -34,10 +38,20 @@ _Payments = list[tuple[TreasuryPayment, _Row]]
 
 
 class Statement:
-    """A month's books with the names of their accounts: sellers first, then holders."""
+    """A month's books with the names of their accounts: sellers first, then holders.
+
+    Args:
+        cash_outs: The treasurer's record of the cash-outs of all months.
+    """
 
     def __init__(
-        self, books: MonthBooks, names: Mapping[bytes, NamedAccount], *, network: str, days: Days
+        self,
+        books: MonthBooks,
+        names: Mapping[bytes, NamedAccount],
+        *,
+        network: str,
+        days: Days,
+        cash_outs: Sequence[CashOut] = (),
     ) -> None:
         self._network = network
         self._days = days
@@ -70,6 +84,15 @@ class Statement:
         ]
         self._top_ups = [(each, rows[books.current_key(each.account)]) for each in books.top_ups]
 
+        self._paid = {each.reference: each for each in cash_outs if each.paid_on}
+        self._due: _Payments = []
+        for each in cash_outs:
+            if not each.paid_on:
+                key = books.current_key(each.account)
+                name = owners[key].name if key in owners else ""
+                row = _Row(name, "", encode_address(key, network=network), Counter())
+                self._due.append((each.payment, row))
+
     def lines(self, *, with_top_ups: bool = False) -> Iterator[str]:
         """Yield the statement for a terminal, rounded to cents."""
         money = currency_in_use()
@@ -81,24 +104,32 @@ class Statement:
         ]
         yield from table_lines([("name", "kind", *HEADINGS), *rows], numbers=HEADINGS)
 
-        yield from self._payment_lines("cash-out of", self._cash_outs)
+        paid = [each for each in self._cash_outs if each[0].reference in self._paid]
+        yield from self._payment_lines("cash-out of", paid, with_paid=True)
+        yield from self._payment_lines("still due to", self._due)
+        if self._due:
+            yield ""
+            yield "Record each bank transfer with `ledger paid`; its --until records many."
         if with_top_ups:
             yield from self._payment_lines("top-up for", self._top_ups) or ("", "no top-ups")
         if not all(row.name for row in self._rows):
             yield ""
             yield "To name an account, take its address from --format csv, and run `ledger name`."
 
-    def _payment_lines(self, title: str, payments: _Payments) -> list[str]:
+    def _payment_lines(
+        self, title: str, payments: _Payments, *, with_paid: bool = False
+    ) -> list[str]:
         rows = [
             (
                 row.label,
                 f"{self._days.local(each.at_us):%Y-%m-%d %H:%M}",
                 _rounded(each.amount),
                 each.reference,
+                *(map(visible, map(str, self._paid_cells(each))) if with_paid else ()),
             )
             for each, row in payments
         ]
-        head = (title, "time", "amount", "reference")
+        head = (title, "time", "amount", "reference", *(PAID_HEAD if with_paid else ()))
         return ["", *table_lines([head, *rows], numbers={"amount"})] if rows else []
 
     def accounts_table(self) -> SalesTable:
@@ -108,7 +139,7 @@ class Statement:
             (
                 row.name,
                 row.kind,
-                *(_exact(row.sums[each]) for each in BookColumn),
+                *(exact_cell(row.sums[each]) for each in BookColumn),
                 unit,
                 row.address,
             )
@@ -118,7 +149,18 @@ class Statement:
         return SalesTable(f"{self._days.first:%Y-%m}", head, rows, has_cents=True)
 
     def cash_outs_table(self) -> SalesTable:
-        return self._payments_table("cash-outs", self._cash_outs)
+        table = self._payments_table("cash-outs", self._cash_outs)
+        cells = (self._paid_cells(each) for each, _ in self._cash_outs)
+        rows = [(*row, *paid) for row, paid in zip(table.rows, cells, strict=True)]
+        return table._replace(head=(*table.head, *PAID_HEAD), rows=rows)
+
+    def due_table(self) -> SalesTable:
+        """Return the cash-outs of any month that are not recorded as paid."""
+        return self._payments_table("still due", self._due)
+
+    def _paid_cells(self, payment: TreasuryPayment) -> tuple[Cell, str]:
+        paid = self._paid.get(payment.reference)
+        return (paid.paid_on or "", paid.note) if paid else ("", "")
 
     def top_ups_table(self) -> SalesTable:
         return self._payments_table("top-ups", self._top_ups)
@@ -126,8 +168,8 @@ class Statement:
     def _payments_table(self, title: str, payments: _Payments) -> SalesTable:
         rows = []
         for each, row in payments:
-            time = self._days.local(each.at_us).replace(microsecond=0, tzinfo=None)
-            rows.append((row.name, time, _exact(each.amount), each.reference, row.address))
+            time = self._days.cell(each.at_us)
+            rows.append((row.name, time, exact_cell(each.amount), each.reference, row.address))
         head = ("name", "time", "amount", "reference", "address")
         return SalesTable(title, head, rows, has_cents=True)
 
@@ -142,7 +184,11 @@ class Statement:
                 for row in self._rows
             ],
             "total": _sums(self._total),
-            "cash_outs": [_payment_facts(*each) for each in self._cash_outs],
+            "cash_outs": [
+                _payment_facts(each, row) | {"paid_on": str(self._paid_cells(each)[0]) or None}
+                for each, row in self._cash_outs
+            ],
+            "due": [_payment_facts(*each) for each in self._due],
             "top_ups": [_payment_facts(*each) for each in self._top_ups],
         }
 
@@ -169,8 +215,3 @@ def _rounded(amount: int) -> str:
     money = currency_in_use()
     sign = "-" if amount < 0 and money.round(-amount) else ""
     return sign + money.sum_digits(abs(amount))
-
-
-def _exact(amount: int) -> Decimal:
-    """Return an amount with two decimals, or with all that it needs."""
-    return Decimal(amount) / TOKEN + Decimal("0.00")

@@ -54,6 +54,13 @@ class KnownRepayments:
             has_unread_disputes=not self.may_read_disputes,
         )
 
+    def listed_for(self, payment_id: str) -> Repayments:
+        """Return what is known about a payment that the kiosk has no record of."""
+        return Repayments(
+            refunds=tuple(self._refunds.get(payment_id, {}).values()),
+            disputes=tuple(self._disputes.get(payment_id, {}).values()),
+        )
+
     def has_unpaid_refund(self, payment_id: str) -> bool:
         """Return whether a refund of a payment is known to be pending, or to have failed."""
         refunds = self._refunds.get(payment_id, {}).values()

@@ -1,8 +1,10 @@
 """The table of what members have charged on account, in the file of the kiosk's journal."""
 
+from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
-from sqlalchemy import ColumnElement, Connection, Executable, func, inspect, select
+from sqlalchemy import ColumnElement, Connection, Executable, Row, func, inspect, select
 from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel
 
@@ -131,6 +133,18 @@ def members_by_dialogue(journal: Path) -> dict[str, str]:
             return {}
         rows = file.execute(select(CHARGES.c.member, CHARGES.c.dialogues))
         return {each: member for member, dialogues in rows for each in dialogues.split()}
+
+    with JournalReader(journal) as reader:
+        return reader.read(read)
+
+
+def stored_member_charges(journal: Path) -> Sequence[Row[Any]]:
+    """Return all rows, which have the fields of `MemberCharge`; see `members_by_dialogue`."""
+
+    def read(file: Connection) -> Sequence[Row[Any]]:
+        if not inspect(file).has_table(CHARGES.name):
+            return []
+        return file.execute(select(CHARGES)).all()
 
     with JournalReader(journal) as reader:
         return reader.read(read)

@@ -16,6 +16,7 @@ from tangleway.lab.benchmarks.rounds import Rounds
 
 SALES = 50_000
 SALES_QUICK = 200
+CHARGES_QUICK_WH = (1_000,)
 
 
 def run(options: Options) -> list[Result]:
@@ -28,13 +29,14 @@ def run(options: Options) -> list[Result]:
         CheckFailedError: The export has failed, or lacks sales.
     """
     count = SALES_QUICK if options.is_quick else SALES
+    charges_wh = CHARGES_QUICK_WH if options.is_quick else past_sales.CHARGES_WH
     rounds = Rounds[float]()
     with tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name:
         folder = Path(name)
         options.progress(0, options.runs, "selling, and copying the sales")
         with past_sales.running_site(folder):
-            asyncio.run(past_sales.buy(folder, past_sales.CHARGES_WH))
-        past_sales.copy_sales(folder / "data", count - len(past_sales.CHARGES_WH))
+            asyncio.run(past_sales.buy(folder, charges_wh))
+        past_sales.copy_sales(folder / "data", count - len(charges_wh))
 
         for done in range(options.runs):
             options.progress(done, options.runs, "exporting")

@@ -3,11 +3,11 @@
 import difflib
 import unicodedata
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from enum import StrEnum
 from pathlib import Path
 
-from sqlalchemy import URL, NullPool, create_engine, inspect
+from sqlalchemy import URL, MetaData, NullPool, create_engine, inspect
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import registry
 from sqlmodel import Field, Session, SQLModel, select
@@ -168,20 +168,25 @@ class AccountNames:
             if account := session.get(NamedAccount, key):
                 session.delete(account)
 
-    @contextmanager
-    def _session(self, *, writes: bool = True) -> Iterator[Session]:
-        engine = create_engine(URL.create("sqlite", database=str(self._file)), poolclass=NullPool)
-        try:
-            with private_files(), Session(engine, expire_on_commit=False) as session:
-                session.connection().exec_driver_sql("PRAGMA secure_delete = ON")
-                if writes:
-                    _Row.metadata.create_all(session.connection())
-                yield session
-                session.commit()
-        except DBAPIError as error:
-            raise InputError(
-                f"cannot use {self._file} ({error.orig}): check its permissions, or restore it"
-            ) from error
+    def _session(self, *, writes: bool = True) -> AbstractContextManager[Session]:
+        return treasurers_session(self._file, _Row.metadata if writes else None)
+
+
+@contextmanager
+def treasurers_session(file: Path, tables: MetaData | None) -> Iterator[Session]:
+    """Use the treasurer's database in one transaction; a writer names the tables that it needs."""
+    engine = create_engine(URL.create("sqlite", database=str(file)), poolclass=NullPool)
+    try:
+        with private_files(), Session(engine, expire_on_commit=False) as session:
+            session.connection().exec_driver_sql("PRAGMA secure_delete = ON")
+            if tables is not None:
+                tables.create_all(session.connection())
+            yield session
+            session.commit()
+    except DBAPIError as error:
+        raise InputError(
+            f"cannot use {file} ({error.orig}): check its permissions, or restore it"
+        ) from error
 
 
 def _most_similar(wanted: str, names: Mapping[str, str]) -> str:

@@ -8,7 +8,6 @@ import random
 import re
 import shutil
 import signal
-import time
 from collections import Counter
 from contextlib import suppress
 from decimal import Decimal
@@ -22,7 +21,7 @@ from tests.integration.support.whole_site import owner_in, wait_for
 from tests.released.releases import record_file
 from tests.released.sites import put_folders_back
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, checkout_in_thread
-from tests.support.processes.forked_process import MAY_CUSTOMIZE_LATE
+from tests.support.processes.shifted_clock import clock_setter
 from tests.support.shares import slow_after
 
 BOOK = "data/kiosk/receipts/issued.db"
@@ -31,13 +30,6 @@ MEMBERS = """First name,Last name,Badge,Limit
 Eva,Kern,4AABB01,0.80
 Eva,Kern,4AABB02,
 Eva,Voss,4AABB03,
-"""
-
-CLOCK_AHEAD = """
-import time
-real_ns = time.time_ns
-time.time_ns = lambda: real_ns() + {}
-time.time = lambda: time.time_ns() / 1e9
 """
 
 
@@ -60,19 +52,7 @@ def released(owner):
 
 @pytest.fixture
 def set_clock(tmp_path, monkeypatch):
-    """Return a function that sets the clock of this process, and of those that it starts."""
-    real_ns, folder = time.time_ns, tmp_path / "clock"
-    folder.mkdir()
-    monkeypatch.setenv("PYTHONPATH", str(folder), prepend=os.pathsep)
-    monkeypatch.setenv(MAY_CUSTOMIZE_LATE, "1")
-    monkeypatch.setattr(time, "time", lambda: time.time_ns() / 1e9)
-
-    def set_to(moment):
-        ahead_ns = int(moment.timestamp()) * 10**9 - real_ns()
-        (folder / "sitecustomize.py").write_text(CLOCK_AHEAD.format(ahead_ns))
-        monkeypatch.setattr(time, "time_ns", lambda: real_ns() + ahead_ns)
-
-    return set_to
+    return clock_setter(tmp_path, monkeypatch)
 
 
 def documents(owner):

@@ -10,6 +10,7 @@ from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 
+import openpyxl
 import pytest
 
 from ledger_core import KeyPair
@@ -178,3 +179,42 @@ def test_after_ctrl_c_each_payment_is_named_with_a_command_that_looks_it_up(tmp_
         town.type("validator --name city --join street/invitation.toml &")
         answers = [town.type(each) for each in checks]
     assert answers == ["the payment is final\n"] * 3, "only its parties see the sum"
+
+
+def due(town, options=""):
+    return {
+        it["reference"]: it["amount"]
+        for it in town.facts(f"ledger statement street {options}")["due"]
+    }
+
+
+def cash_out(town, amount):
+    return town.facts(f"ledger cash-out ben.toml {amount}")["cash_outs"][0]["reference"]
+
+
+def test_cash_out_is_due_in_every_statement_until_it_is_recorded_as_paid_once(town):
+    town.type("ledger card street 20 -o ben.toml --name Ben")
+    first, second = cash_out(town, 3), cash_out(town, 4)
+    assert due(town) == due(town, "--month 2099-01") == {first: 3 * EURO, second: 4 * EURO}
+
+    said = town.type(f"ledger paid street {first.upper()} --on 2024-03-01 --note 'by SEPA'")
+    assert "still due: 4.00 €" in said
+    for words, code in (
+        (f"{second} {first}", 4),
+        (f"{second} 0123456789ab", 2),
+        (f"{second} --undo", 4),
+        (f"{second} --on 2999-01-01", 2),
+        ("", 2),
+    ):
+        assert attempt(f"ledger paid street {words}").returncode == code, words
+    assert due(town) == {second: 4 * EURO}
+    listed = rf"Ben .* {first} +2024-03-01 +by SEPA\n\nstill due to.*\nBen .* 4\.00 +{second}\n"
+    assert re.search(listed, town.type("ledger statement street"))
+    town.type("ledger statement street -o month.xlsx")
+    book = openpyxl.load_workbook("month.xlsx")
+    assert [row[3] for row in book["still due"].values] == ["reference", second]
+
+    town.type(f"ledger paid street {first} --undo")
+    town.type("ledger paid street --until 2024-03-01")
+    assert due(town).keys() == {first, second}
+    assert "no cash-out is due" in town.type("ledger paid street --until 2999-01-01")

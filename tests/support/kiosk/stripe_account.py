@@ -244,6 +244,9 @@ class Account:
         match re.split("[ /]", request.replace("checkout/", "")):
             case ["GET", "sessions" | "payment_intents"] if set(fields) == {"limit"}:
                 return _page([], fields)
+            case ["GET", "payment_intents"]:
+                payments = [it for it in self.payments.values() if it.session.is_live == is_live]
+                return self._list([self._intent(it, is_expanded=False) for it in payments], fields)
             case ["GET", "events"]:
                 return self._list_events(fields)
             case ["POST", "sessions"]:
@@ -319,6 +322,8 @@ class Account:
             "status": self._status(payment),
             "amount": payment.amount,
             "amount_received": payment.received,
+            "created": paid_s,
+            "description": payment.session.order.get("payment_intent_data[description]"),
             "livemode": payment.session.is_live,
             "latest_charge": charge if is_expanded else charge["id"],
         }
@@ -331,7 +336,7 @@ class Account:
             if (bound := fields.get(f"created[{name}]")) is not None:
                 holds = getattr(operator, name.replace("te", "e"))
                 found = [each for each in found if holds(each["created"], _whole(bound))]
-        found = sorted(found, key=lambda each: (each["created"], self._order[each["id"]]))
+        found = sorted(found, key=lambda each: (each["created"], self._order.get(each["id"], 0)))
         return _page(found[::-1], fields)
 
     def _list_events(self, fields: dict[str, str]) -> dict:
