@@ -70,7 +70,7 @@ class MonthOfSales:
         self.member_charge()
         self.refund(self.bank_toll(), Decimal("0.40"))
         late = self.bank_toll()
-        [self.cash_out] = self.town.facts("ledger cash-out mill 1")["cash_outs"]
+        self.town.type("ledger cash-out mill 1")
 
         self.restart_at(self.end)
         self.refund(late, Decimal("1.10"))
