@@ -483,19 +483,19 @@ class DeadAndZero(Dead):
     measurands = ChargePoint.measurands
 
     def sampled(self, plug, context):
-        register, power = super().sampled(plug, context)
-        return [register, power | {"value": "0"}]
+        register, *powers = super().sampled(plug, context)
+        return [register, *(each | {"value": "0"} for each in powers)]
 
 
 class DiesWhole(ChargePoint):
     """In mid-session both its register and its power stop."""
 
     def sampled(self, plug, context):
-        register, power = super().sampled(plug, context)
+        register, *powers = super().sampled(plug, context)
         last_wh = int(self.first_wh) + 100
         if int(register["value"]) <= last_wh:
-            return [register, power]
-        return [register | {"value": str(last_wh)}, power | {"value": "0"}]
+            return [register, *powers]
+        return [register | {"value": str(last_wh)}, *(each | {"value": "0"} for each in powers)]
 
     def stop_payload(self, plug, reason):
         said = super().stop_payload(plug, reason)
