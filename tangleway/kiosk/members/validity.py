@@ -13,6 +13,7 @@ _ON = (
     r"activ\w*|aktiv\w*|actie[fv]e?|actif|attiv[oa]|aktywn\w+|enabled|valide?|gue?ltig|geldig"
     r"|accepted|allowed|authori[sz]ed|approved|freigabe|freigegeben|freigeschaltet|berechtigt"
     r"|erlaubt|ok|current|(can|may) charge|darf laden"
+    r"|granted|ativ[oa]|unblocked|unlocked|entsperrt"
 )
 _OFF = (
     r"(in|de|des|dis|nie|non)(activ|aktiv|actie|actif|attiv|aktywn)\w*|blocked|block|locked|disabled"
@@ -21,12 +22,19 @@ _OFF = (
     r"|gelo(e)?scht|verloren|ehemalig\w*|bloquee?|expiree?|resiliee?|bloquead[oa]|baja|caducad[oa]"
     r"|bloccat[oa]|sospes[oa]|scadut[oa]|geblokkeerd|verlopen|opgezegd|sparrad|sperret|blockerad"
     r"|paused|pausiert|ruhend|archived|frozen|on hold|zablokowan\w+"
+    r"|blacklist\w*|denied|withdrawn|\w+sperre|stillgelegt|inativ[oa]|blokovan\w*|estetty"
 )
-_NOT = r"(not?|nicht|niet|non|nie|ikke|inte|ej) "
-_YES = r"yes|y|true|1|x|on|ja|j|wahr|oui|vrai|si|verdadero|vero|waar|tak|prawda|sant|[✓✔☑]"
-_NO = r"no|n|false|0|off|nein|falsch|non|faux|falso|nee|onwaar|nie|falsz|nej|nei|falskt|[✗✘☐]"
+_NOT = r"(not?|nicht|niet|non|pas|nie|ikke|inte|ej) ((longer|yet|currently|been|mehr|meer) )?"
+_YES = r"yes|y|true|1|x|on|ja|j|wahr|oui|vrai|si|sim|verdadero|vero|waar|tak|prawda|sant|[✓✔☑]"
+_NO = r"no|n|false|0|off|nein|falsch|non|faux|falso|nee|onwaar|nie|falsz|nej|nei|nao|falskt|[✗✘☐]"
 
-_STATE_TITLE = re.compile(r"status\b|\b(state|statut|etat|estado|stato|stan|zustand)\b")
+_STATE_TITLE = re.compile(
+    r"status\b|\b(state|statut|etat|estado|stato|stan|zustand)\b|^(stav|tila)$"
+)
+_PERMISSION_TITLE = re.compile(r"access|zugang|zutritt|acces|toegang|berechtigung|permission")
+_VAGUE_WORDS = re.compile(r"\b(block|former|ehemalig\w*|current|activit\w+|aktivit\w+)\b")
+"""Matches what names a state only above states: a `Block` may be a house."""
+_VALID_TITLE = re.compile(r"\b(valide?|gue?ltig|geldig)\b")
 
 _END_TITLE = re.compile(
     r"expir|\b(valid(ity)?|active|member(ship)?) (to|thru|through|end)|ablauf|austritt|kue?ndigung"
@@ -34,6 +42,7 @@ _END_TITLE = re.compile(
     r"|^(to|left|left on|last day|letzter tag|validity|gue?ltigkeit)$"
     r"|(vertrags|mitgliedschafts)ende|auszug|einddatum"
     r"|verval|verloop|echeance|caduc|vencim|scadenza|slutdat|sluttdato|utlop|wazn\w+ do|terminat"
+    r"|enddate|leave date|befrist|laufzeit|validite|validade|platnost|giltig t|gyldig til"
 )
 _START_TITLE = re.compile(
     r"\b(valid|active|gue?ltig|geldig|valable) (from|ab|von|vanaf|du)\b|^(start( date)?|from)$"
@@ -52,10 +61,9 @@ def _plain(text: str) -> str:
 def _is_on(text: str) -> bool | None:
     """Return what a word such as `active` or `not blocked` says; None for any other text."""
     plain = _plain(text)
-    is_negated = bool(re.search(rf"\b{_NOT}", plain))
-    if re.search(rf"\b({_OFF})\b", plain):
-        return is_negated
-    return not is_negated if re.search(rf"\b({_ON})\b", plain) else None
+    # A negation applies only to the next word: `blocked, not paid` is blocked.
+    found = re.finditer(rf"\b(?P<not>{_NOT})?((?P<off>{_OFF})|{_ON})\b", plain)
+    return min((bool(each["not"]) == bool(each["off"]) for each in found), default=None)
 
 
 def _is_yes(text: str) -> bool | None:
@@ -71,7 +79,7 @@ class StateColumn:
     def __init__(self, title: str, cells: set[str]) -> None:
         self._title = title
         self._yes_is_on = _is_on(title)
-        self._is_named = self._yes_is_on is not None or bool(_STATE_TITLE.search(_plain(title)))
+        self._is_named = self._yes_is_on is not None or _is_state_title(_plain(title), cells)
         self._has_only_marks = cells <= {"x", "X", "✓", "✔", ""}
 
     def applies(self, cell: str, _today: dt.date, doubts: list[str]) -> bool:
@@ -141,11 +149,17 @@ def validity_columns(
         title = "".join(heading[place : place + 1]) or f"column {place + 1}"
         plain = _plain(title)
         cells = {row[place] for row in rows if place < len(row)} - {""}
-        has_dates = any(map(is_time, cells))
-        is_state = _is_on(title) is not None
+        has_dates = any(map(is_time, cells)) and not _is_switch(plain, cells)
+        clear_title = plain if all(map(_is_state, cells)) else _VAGUE_WORDS.sub("", plain)
+        says_on = _is_on(clear_title)
+        is_state = says_on is not None
         # `Valid` with dates is the last day, and `Expired` with yes and no is a state.
-        is_end = _END_TITLE.search(plain) or (is_state and has_dates and not _is_start(plain))
-        if not cells or re.search(r"mail|news|payment|zahl|marital|famil", plain):
+        is_end = _END_TITLE.search(plain) or (
+            has_dates and (says_on is False or _VALID_TITLE.search(plain))
+        )
+        is_history = says_on and has_dates and not (is_end or _is_start(plain))  # As `Activated`.
+        is_unrelated = re.search(r"mail|news|payment|zahl|marital|famil(?!y member)", plain)
+        if not cells or is_history or is_unrelated:
             continue
         if has_dates and _is_start(plain):
             if _is_on(title) is False:  # As in `blocked from`.
@@ -159,6 +173,12 @@ def validity_columns(
             yield place, StateColumn(title, cells)
 
 
+def _is_switch(plain: str, cells: set[str]) -> bool:
+    """A stray date does not change what `yes` means under `Blocked`."""
+    is_one_state = re.fullmatch(rf"(is )?({_ON}|{_OFF})", plain)
+    return bool(is_one_state) and any(_is_yes(each) is not None for each in cells)
+
+
 def _is_start(plain: str) -> bool:
     return bool(re.search(r"\b(from|since|seit|ab|von|vanaf|start|du)\b", plain))
 
@@ -168,9 +188,14 @@ def _may_be_date(cell: str) -> bool:
 
 
 def _is_state_title(plain: str, cells: set[str]) -> bool:
-    """A `State` may be a part of the address."""
-    has_states = any(_is_on(each) is not None or _is_yes(each) is not None for each in cells)
-    return bool(_STATE_TITLE.search(plain)) and (has_states or plain not in {"state", "estado"})
+    """A `State` may be a part of the address, and `Access` may name doors."""
+    if plain in {"state", "estado"} or _PERMISSION_TITLE.fullmatch(plain):
+        return any(map(_is_state, cells))
+    return bool(_STATE_TITLE.search(plain))
+
+
+def _is_state(cell: str) -> bool:
+    return _is_on(cell) is not None or _is_yes(cell) is not None
 
 
 def _is_only_off(cell: str) -> bool:

@@ -41,6 +41,18 @@ def read(*rows):
         ("Blocked until", "2027-03-01", "2027-04-01"),
         ("status", "active", "blocked"),
         ("Status", "", "not active"),
+        ("Status", "active, no debts", "blocked (not paid)"),
+        ("Status", "aktiv (nicht im Vorstand)", "gesperrt - nicht bezahlt"),
+        ("Status", "no longer blocked", "no longer active"),
+        ("Access", "yes", "no"),
+        ("Access", "granted", "denied"),
+        ("Blacklist", "0", "1"),
+        ("Kartensperre", "nein", "ja"),
+        ("Block", "no", "yes"),
+        ("Valid", "2027-03-15", "2027-03-14"),
+        ("deleted_at", "", "2026-05-01 10:00:00"),
+        ("Enddate", "2027-03-15", "2027-03-14"),
+        ("Befristung", "", "31.12.2026"),
         ("Card status", "Accepted", "Expired"),
         ("Mitgliedsstatus", "aktiv", "gekündigt"),
         ("État", "actif", "bloqué"),
@@ -76,12 +88,28 @@ def test_blocked_or_expired_badge_does_not_charge(others, heading, valid, blocke
         ("State", "CA", True, ""),
         ("Member since", "2019-04-01", True, ""),
         ("Newsletter", "no", True, ""),
+        ("Activated", "2019-04-01", True, ""),
+        ("Freigabe am", "13.04.2019", True, ""),
+        ("Last active", "2027-03-01", True, ""),
+        ("Block", "A", True, ""),
+        ("Former name", "Meier", True, ""),
+        ("Current car", "Zoe", True, ""),
+        ("Access", "garage", True, ""),
     ],
 )
 def test_doubtful_cell_is_reported(heading, cell, charges, problem):
     found, problems = read(f"{USUAL};{heading}", f"Tom;04AABB02;staff;80;{cell}")
 
     assert (bool(found), problem in problems, bool(problems)) == (charges, True, bool(problem))
+
+
+@pytest.mark.parametrize(("heading", "blocked"), [("Active", "no"), ("Blocked", "yes")])
+def test_stray_date_among_states_unblocks_nobody(heading, blocked):
+    rows = ("Anna;04AABB01;2026-05-01", f"Tom;04AABB02;{blocked}")
+    found, problems = read(f"name;badge;{heading}", *rows)
+
+    assert "4AABB02" not in found
+    assert f"'2026-05-01' in {heading!r} is not understood" in problems
 
 
 def test_badge_expires_at_midnight_although_the_file_is_unchanged(tmp_path):
