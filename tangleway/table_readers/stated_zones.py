@@ -14,9 +14,10 @@ from tangleway.table_readers.times import offset_s
 from tangleway.table_readers.words import words_of
 
 _NAMES = {
+    "Etc/GMT-1": r"(CET|MEZ)\W+(?i:(no|without|ohne|keine) (dst|daylight|summer|sommerzeit))",
     "Europe/Brussels": r"CES?T|MES?Z|(?i:central europe\w* (\w+ )?time|mitteleuropäische)",
-    "Europe/Helsinki": r"EES?T|(?i:eastern europe\w* (\w+ )?time)",
-    "Europe/London": r"(?<=[(/])BST|BST(?=/)",
+    "Europe/Helsinki": r"EES?T|OES?Z|(?i:eastern europe\w* (\w+ )?time)",
+    "Europe/London": r"(?<=[(/])BST|BST(?=/)|UK [Tt]ime",
     "America/New_York": r"(?<=[(/])EDT|(?i:(?<!australian )eastern (\w+ )?time)",
     "America/Chicago": r"(?<=[(/])CDT",
     "America/Denver": r"(?<=[(/])MDT",
@@ -39,7 +40,19 @@ _DOUBTFUL_NAMES = {
 _ANY_CASE = re.compile(r"ces?t|mes?z|ees?t|wes?t|bst|utc|gmt|zulu")
 """Matches the names that count in lower case too, as in `start_utc`."""
 
-_UTC = r"UTC|GMT|ZULU|(?<=\()Z|(?i:coordinated universal|koordinierte weltzeit)"
+_UTC = (
+    r"UTC|GMT|ZULU|(?<=\()(Z|utc|(UT|TU)(?=\)))|(?<=imes )utc|(?<= in )utc"
+    r"|(?i:coordinated universal|universal time|weltzeit|temps universel|greenwich mean)"
+)
+
+_BARE_OFFSET = re.compile(r"(?<=[(\[])(?=[+\u2212-]\d\d:\d\d[)\]])")
+"""Matches where `Start (+01:00)` lacks the word `UTC`."""
+
+_UNKNOWN_ZONE = re.compile(
+    r"(?<=[(\[])((?![DL]ST)[A-Z]{1,2}[SD]T|MSK|(Europe|America|Asia)/\w+"
+    r"|(?i:standard time|winter time|normalzeit|winterzeit))(?=[)\]])"
+)
+"""Matches a zone in a heading that has no certain meaning, such as `IST`."""
 
 _PLACE = re.compile(r"\b[A-Z][A-Za-z]+/[A-Z][\w+/-]+")
 _OFFSET = re.compile(r"(?i:UTC|GMT|(?<=\d)/) ?([+\u2212-]) ?(1[0-4]|0?\d)(?::?([034][05]))?(?!\d)")
@@ -84,6 +97,8 @@ def stated_zone(heading: str, *, columns: Iterable[Column], title: str) -> State
     if zone := named_zone(heading):
         return StatedZone(zone)
     stated = next(_zones_of_columns(columns), None) or _zone_of_title(title[:TITLE_LENGTH_MAX])
+    if not any(stated) and (unknown := _UNKNOWN_ZONE.search(heading)):
+        return _not_understood(unknown[0])
     return StatedZone() if stated.name == "UTC" and _LOCAL.search(heading) else stated
 
 
@@ -101,6 +116,7 @@ def named_zone(text: str) -> str:
     >>> named_zone("MTU (CET/CEST)"), named_zone("HourUTC"), named_zone("Start (UTC+1)")
     ('Europe/Brussels', 'UTC', 'Etc/GMT-1')
     """
+    text = _BARE_OFFSET.sub("UTC", text)
     words = (word.upper() for word in words_of(text) if _ANY_CASE.fullmatch(word))
     return _zone_in_text(" ".join((text, *words)), _NAMES.items(), _DOUBTFUL_NAMES.items())
 
@@ -132,13 +148,16 @@ def _zones_of_columns(columns: Iterable[Column]) -> Iterator[StatedZone]:
         rest = map(str.strip, cells)
         first = next(filter(None, islice(rest, FIRST_CELLS)), "")
         is_only_zone = " " not in first and _zone_in_text(first, _NAMES.items())
-        if first and (is_only_zone or _LABEL.search(heading)):
+        is_offset = "offset" in heading.lower() and re.fullmatch(r"[+-]\d\d:\d\d", first)
+        if first and (is_only_zone or is_offset or _LABEL.search(heading)):
             yield _zone_of_cells(sorted({first, *rest} - {"", heading}))
 
 
 def _zone_of_cells(cells: list[str]) -> StatedZone:
     """Return the one zone that explains all cells, such as `+01:00` and `+02:00`."""
     texts = [re.sub(r"^(?=[+-]\d)|^Z$", "UTC", re.sub(r"^(?=\d)", "+", each)) for each in cells]
+    if any(re.fullmatch(r"UTC[+-]0*[1-9]\d+", each) and not _offsets_s(each) for each in texts):
+        return _not_understood(", ".join(cells))  # Minutes or seconds, whose sign may be reversed.
     zones = set(map(named_zone, texts)) - {""}
     if len(zones) > 1:
         known_s = _offsets_s(" ".join(texts))

@@ -16,6 +16,12 @@ NOON_S = 1_783_684_800  # 2026-07-10 12:00 UTC
         ("Start", 14),
         ("Time zone: UTC\nStart", 12),
         ("Start (UTC+1)", 13),
+        ("Start (+01:00)", 13),
+        ("Start (CET without DST)", 13),
+        ("Start (UK time)", 13),
+        ("Start (Weltzeit)", 12),
+        ("all times utc\nStart", 12),
+        ("Greenwich Mean Time\nStart", 12),
         ("Times in EEST\nStart", 15),
     ],
 )
@@ -23,6 +29,22 @@ def test_stated_zone_comes_before_that_of_the_site(head, hour):
     past = read_sessions(f"{head},End,kWh\n2026-07-10 {hour}:00,2026-07-10 18:00,9.5")
 
     assert sessions_in_utc(past, "Europe/Berlin").sessions[0].start_s == NOON_S
+
+
+@pytest.mark.parametrize(
+    ("heading", "column", "zone", "unknown"),
+    [
+        ("Time", ("Offset", ["+01:00"]), "Etc/GMT-1", ""),
+        ("Time", ("Offset", ["5"]), "", ""),
+        ("Time", ("UTC offset (min)", ["60", "120"]), "", "'120, 60'"),
+        ("Time (JST)", ("kWh", ["5"]), "", "'JST'"),
+        ("Zeit [Normalzeit]", ("kWh", ["5"]), "", "'Normalzeit'"),
+    ],
+)
+def test_stated_zone_is_used_or_reported(heading, column, zone, unknown):
+    found = stated_zone(heading, columns=[column], title="")
+
+    assert (found.name, unknown in found.note, bool(found.note)) == (zone, True, bool(unknown))
 
 
 def test_start_that_the_zone_skips_is_refused():
