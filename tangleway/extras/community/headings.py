@@ -79,6 +79,7 @@ _UNUSED = _any_of(r"geen verbruik|no consumption|(pas de|aucune) consommation|ke
 REMARK_HEADING = _any_of(
     r"<(stav|state|flags?|tila|laatu|jako[sś][cć]|kennzeichen|remarks?|bemerkung|hinweis|notes?)>",
     r"<(comments?|kommentar|opmerking|info|q|mm)>",
+    r"^(valid|g(ü|ue)ltig|(read(ing)?|value) type)$",
 )
 """Such a column may say that a zero is no reading, too."""
 
@@ -86,6 +87,8 @@ _MEASURED = _any_of(
     r"^(L1|W|A|R|M|OK|A04)$|<(ok|measured|actual|real|r[eé]el|valid|gemessen|gemeten|g(ü|ue)ltig)",
     r"<(wahr|echt|mesur|misurat|uppmätt|mitattu|naměřen|good|final)",
 )
+
+_NEGATION = _any_of(r"<(not|no|nicht|kein\w*|niet|geen|non|pas|ej|inte|ei)>")
 
 _NO_VALUE = _any_of(
     r"^(A02|n/?a)$|<(not|no|nicht|kein\w*|niet|geen|non|pas) (de )?(avail|verf|vorh|besch|disp)",
@@ -158,7 +161,8 @@ def grade_of(status: str) -> int:
 
 def is_known_status(status: str) -> bool:
     """Return whether a status says that its value is measured, estimated or provisional."""
-    return bool(_MEASURED.search(status) or grade_of(status) or means_zero(status))
+    is_measured = _MEASURED.search(status) and not _NEGATION.search(status)
+    return bool(is_measured or grade_of(status) or means_zero(status))
 
 
 def means_no_value(status: str) -> bool:
