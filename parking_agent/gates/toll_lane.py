@@ -45,10 +45,17 @@ AFTER_RESTART = {
 
 
 class TollLane(PassLane[TollPass]):
-    """Opens a real toll gate once for each paid toll."""
+    """Opens a real toll gate once for each paid toll.
 
-    def __init__(self, barrier: PassBarrier[TollPass], ports: DevicePorts) -> None:
+    Args:
+        is_closed: Returns whether staff have closed the gate. Then no pass opens it.
+    """
+
+    def __init__(
+        self, barrier: PassBarrier[TollPass], ports: DevicePorts, *, is_closed: Callable[[], bool]
+    ) -> None:
         super().__init__(barrier, clock=ports.clock, log=ports.log)
+        self._is_closed = is_closed
         self._journal: SqlJournal | None = None
         self._passes: dict[bytes, TollPass] = {}
         """By session, in the order of their payments."""
@@ -183,6 +190,8 @@ class TollLane(PassLane[TollPass]):
 
     def _pass_for(self, sighting: Sighting) -> TollPass | None:
         """Return the pass that opens the gate for a vehicle now."""
+        if self._is_closed():
+            return None
         usable = [
             each
             for each in self._valid

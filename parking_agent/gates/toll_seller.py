@@ -251,7 +251,8 @@ class TollGateSeller(TollSeller):
             cameras=self._cameras,
             pulse_us=round(settings.gate.pulse_s / ports.clock.speed * US_PER_S),
         )
-        self.lane = None if lane_of(self._driver) else TollLane(self._barrier, ports)
+        lane = TollLane(self._barrier, ports, is_closed=lambda: self.closure is not None)
+        self.lane = None if lane_of(self._driver) else lane
         """The passes; None at a simulated barrier, which each car passes as it pays."""
         self._paying_cars: dict[bytes, CarDetails] = {}
         """What each payer has said about its car, by dialogue."""

@@ -5,6 +5,8 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from parking_agent.closures import closure_of
+from parking_agent.operator_commands import SiteStanding
 from parking_agent.toll import TollAgent
 from tangleway.runtime import Refunds, SqlJournal, end_tasks
 from tests.cars.road import AT_M, TOLL, trip
@@ -190,9 +192,9 @@ async def test_car_that_takes_a_strangers_plate_for_its_own_misread_one_pays_onc
 
 
 @asynccontextmanager
-async def gate_with_file(road):
+async def gate_with_file(road, *, has_camera=False):
     """Run the gate with a journal on disk, and yield its runtime and its seller."""
-    settings = road.gate_settings(has_camera=False)
+    settings = road.gate_settings(has_camera=has_camera)
     journal = await SqlJournal.open(road.folder / "gate.db", is_story=True)
     async with road.town.runtime(settings, "toll", journal=journal) as runtime:
         agent = TollAgent(settings, runtime)
@@ -219,6 +221,17 @@ async def test_unused_tolls_outlast_a_restart_and_staff_see_them(road):
         await wait(REFUNDED_S)
         assert "passes" not in await seller.staff_facts()
         assert (await comes.spent(), await stays_away.spent()) == (TOLL, 0)
+
+
+@trip
+async def test_closed_gate_opens_for_no_pass_and_refunds_it(road):
+    async with gate_with_file(road, has_camera=True) as (_, seller):
+        visitor = TollVisitor(road, await open_kiosk(road), "V-A 100")
+        await visitor.pay()
+        seller.closure = closure_of(SiteStanding.CLOSED, "flood", seller="bridge")
+        visitor.come()
+        await wait(REFUNDED_S)
+        assert (visitor.lane.openings, await visitor.spent()) == (0, 0)
 
 
 @trip
