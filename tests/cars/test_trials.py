@@ -1,10 +1,15 @@
 """A site gives away the trial of a cable that a car's agent disowns, within its caps."""
 
 import pytest
+from msgspec.structs import replace
 
 from charger_agent.sale.waivers import unsold_wh
+from ledger_core import TOKEN
 from tangleway.negotiation import DialogueState
+from tangleway.negotiation.bill import Bill, Chunk, Reading
+from tangleway.negotiation.exposure import earned
 from tests.cars.road import AT_M, KWH_PRICE, trip
+from tests.support.town.shops import tariff
 from tests.visits.virtual_time import MINUTE, wait
 
 pytestmark = pytest.mark.heavy
@@ -51,6 +56,20 @@ async def test_car_pays_only_the_energy_of_a_trial_beyond_one_kwh(road):
     assert energy_wh > 1_100
     assert paid == pytest.approx((energy_wh / 1_000 - 1) * KWH_PRICE, abs=0.005)
     assert await unsold(road) == [1_000]
+
+
+@trip
+async def test_buyer_that_disowns_a_cable_after_hours_still_pays_for_that_time(road):
+    await road.site(start_fee=START_FEE)
+    await trial(road, await parked(road), 1)
+    states = [DialogueState.decode(each.snapshot) for each in await road.town.entries("mill")]
+    (sale,) = [each for each in states if each.is_trial_waived]
+
+    prices = tariff(flat=TOKEN, energy=TOKEN, parking_time=6 * TOKEN)
+    sale.terms = replace(sale.terms, tariff=prices)
+    start, end = Reading(at_us=0), Reading(at_us=1, energy_wh=900, idle_s=10 * 3_600)
+    sale.bill = Bill(chunks=(Chunk(start=start, end=end, cost=prices.cost(end.since(start))),))
+    assert earned(sale) == 59 * TOKEN
 
 
 @trip
