@@ -193,7 +193,9 @@ def test_energy_beyond_the_cap_is_billed_and_marked(monkeypatch):
         await at.start_charge()
         await at.trouble("reboot", 1_000)
         await wait(100)
-        assert not MARK.search(await at.page())
+        page = await at.page()
+        assert not MARK.search(page)
+        assert "Of at most 50.00" in page
         await wait(200)
         assert (at.power_w, await spent(at)) == (FULL_W, 50)
         await leave(at)
