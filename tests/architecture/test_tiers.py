@@ -24,7 +24,7 @@ FILES = {
     """,
     "trading/test_real.py": """
         import subprocess
-        from tangleway.runtime import ManualClock
+        from tangleway.runtime.clock import ManualClock
         def test_in_real_time(): assert subprocess.run("false").returncode == 0
         def test_in_virtual_time(): assert ManualClock().now_us() == 0
     """,

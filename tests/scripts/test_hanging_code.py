@@ -94,7 +94,7 @@ class Swap(tw.Seller):
 BUYER = """
 import sys, tangleway as tw
 from tangleway.buying import CardBuyer
-from tangleway.pricing import discounted
+from tangleway.pricing.buyer_prices import discounted
 
 usual = CardBuyer._negotiate_within_limit
 

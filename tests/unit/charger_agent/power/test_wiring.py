@@ -137,7 +137,8 @@ def test_building_power_is_derived_from_its_most_loaded_phase(
     """An oven on one phase leaves less there than the sum suggests."""
     options = PowerOptions(path="sum", phase_paths=phase_paths)
     payload = b'{"sum": 6000, "a": 5000, "b": 500, "c": 500}'
-    assert ReportedPower(options, structlog.get_logger()).power_w(payload) == power_w
+    phases = ReportedPower(options, structlog.get_logger()).power_w(payload)
+    assert (phases and phases.busiest_w) == power_w
 
 
 async def test_last_car_waits_if_there_is_too_little_current_for_all() -> None:
