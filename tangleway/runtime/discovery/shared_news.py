@@ -21,6 +21,7 @@ from nacl.secret import SecretBox
 from ledger_core import KeyPair, curve_public_key
 from tangleway.alerts.alert import OPEN_ALERTS, Alert, published
 from tangleway.alerts.impersonal import for_strangers
+from tangleway.runtime.links import PUBLISH_OPTIONS, TopicKind
 
 _CHARGER = ("outlets", "power_w", "unknown_power", "load", "site_limit_w", "building_w")
 _CAR_PARK = ("bays", "bays_total", "bays_out", "occupancy", "inside", "gate_faults")
@@ -48,8 +49,8 @@ SEALED = "sealed"
 STAFF_FIELD = "for_staff"
 OPERATOR_FIELD = "for_operator"
 
-ALERTS_SIZE_MAX = 4_096
-"""Maximum size of the shared alerts, which leaves room for the encrypted message. [bytes]"""
+SHARED_SIZE_MAX = PUBLISH_OPTIONS[TopicKind.TELEMETRY].payload_size_max - 100
+"""The size up to which shared alerts fill a message, without the names of their fields. [bytes]"""
 
 COMPRESSED_FROM = 2_048
 """Size from which a message is compressed before it is encrypted. [bytes]"""
@@ -74,13 +75,14 @@ def shared_message(
         return shared
 
     shared |= {name: value for name, value in message.items() if name in SHARED[kind]}
-    if alerts := _shared_alerts(message.get(OPEN_ALERTS, ())):
-        shared |= {OPEN_ALERTS: alerts, "faults": published(alerts)}
-    elif "faults" in message:
-        shared["faults"] = {}
     if fields := {name: value for name, value in message.items() if name in FOR_OPERATOR}:
         box = SealedBox(PublicKey(curve_public_key(node_key)))
         shared[OPERATOR_FIELD] = box.encrypt(msgspec.json.encode(fields))
+    room = SHARED_SIZE_MAX - len(msgspec.json.encode(shared))
+    if alerts := _shared_alerts(message.get(OPEN_ALERTS, ()), room=room):
+        shared |= {OPEN_ALERTS: alerts, "faults": published(alerts)}
+    elif "faults" in message:
+        shared["faults"] = {}
     return shared
 
 
@@ -101,11 +103,11 @@ def opened_message(message: dict[str, Any], keys: Iterable[KeyPair]) -> dict[str
 _UNREADABLE = (CryptoError, ValueError, TypeError, RecursionError, zlib.error, msgspec.MsgspecError)
 
 
-def _shared_alerts(listed: object) -> list[Alert]:
+def _shared_alerts(listed: object, *, room: int) -> list[Alert]:
+    """Return as many alerts as fit into some bytes, each also with its entry in `faults`."""
     alerts = []
-    left = ALERTS_SIZE_MAX
     for alert in map(for_strangers, msgspec.convert(listed, list[Alert])):
-        if (left := left - len(msgspec.json.encode(alert))) < 0:
+        if (room := room - len(msgspec.json.encode([alert, published([alert])]))) < 0:
             break
         alerts.append(alert)
     return alerts
