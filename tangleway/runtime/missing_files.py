@@ -9,8 +9,9 @@ import shlex
 from contextlib import suppress
 from pathlib import Path
 
-from ledger_core import CheckFailedError, InputError, Receipt, parse_records
+from ledger_core import CheckFailedError, InputError, KeyPair, Receipt, parse_records
 from tangleway.negotiation import SessionReceipt
+from tangleway.settings import KeyFileError, read_key
 
 MARKER_ENDING = ".gone"
 
@@ -57,6 +58,15 @@ def remove_marker(file: Path) -> None:
 def next_key_file(key_file: Path) -> Path:
     """Return the path at which `tangleway key` keeps a new key until it replaces the old one."""
     return key_file.with_name(f"{key_file.name}.next")
+
+
+def replaced_keys(key_file: Path) -> list[KeyPair]:
+    """Return the earlier keys that `tangleway key` has kept beside a key file, if readable."""
+    keys = []
+    for file in sorted(key_file.parent.glob(f"{key_file.name}.until-*")):
+        with suppress(KeyFileError):
+            keys.append(read_key(file))
+    return keys
 
 
 def require_finished_key_change(key_file: Path) -> None:
