@@ -62,9 +62,13 @@ def paid(
         each.paid_on = None if undo else (on.date() if on else today)
         each.note = "" if undo else note
     CashOutBook(folder).save(chosen)
+    if undo:  # One that the ledger has lost does not become due.
+        _, cash_outs = read_treasury(network, folder, month_us=None)
 
+    listed = {each.reference for each in cash_outs}
     for each in chosen:
-        state = f"was paid on {each.paid_on}" if each.paid_on else "is due again"
+        undone = "is due again" if each.reference in listed else "is removed"
+        state = f"was paid on {each.paid_on}" if each.paid_on else undone
         say(f"the cash-out {each.reference} of {format_money(each.amount)} {state}")
     due = [each.amount for each in cash_outs if not each.paid_on]
     say(f"still due: {format_money(sum(due))}" if due else "no cash-out is due")

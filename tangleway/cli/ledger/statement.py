@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 from typer import Option
 
-from ledger_core import InputError, Policy, RefusedError, log_key, parse_records
+from ledger_core import InputError, Policy, RefusedError, format_money, log_key, parse_records
 from tangleway.accounting.month_books import PRUNED, MonthBooks
 from tangleway.accounting.sold_sessions import NEVER_US, Days
 from tangleway.basics.terminal_lines import remark, say, say_json
@@ -153,12 +153,15 @@ async def _read_books(
             books.add_successor(key, successor)
     position = info.first
     unsigned = 0
+    unsigned_us = NEVER_US
     while position < max(end, info.size) and (batches := await client.log(position)):
         for batch in batches:
             records = parse_records(batch.records)
             final = records[: max(0, end - batch.first)]
             books.add(final, first=batch.first, at_us=batch.at_us)
             unsigned += len(records) - len(final) if batch.at_us < month_us.stop else 0
+            if len(final) < len(records):
+                unsigned_us = min(unsigned_us, batch.at_us)
             position = batch.first + len(records)
     await keys.save_replaced(books.current_key)
     if unsigned:
@@ -166,6 +169,16 @@ async def _read_books(
             "tangleway: transactions that the validators have not signed yet are left out:"
             f" {unsigned}"
         )
-    return books, CashOutBook(folder).merged(
+    book = CashOutBook(folder)
+    final_us = range(complete_us + 1, unsigned_us)
+    for each in book.paid_but_lost(
+        books.all_cash_outs, genesis_id=info.genesis_id, times_us=final_us
+    ):
+        remark(
+            f"tangleway: the ledger has lost the cash-out {each.reference}, which was paid on"
+            f" {each.paid_on}, so its account has {format_money(each.amount)} too much: deduct that"
+            " from its next bank transfer, and then remove the lost one with `ledger paid --undo`"
+        )
+    return books, book.merged(
         books.all_cash_outs, genesis_id=info.genesis_id, complete_us=complete_us
     )

@@ -69,6 +69,18 @@ class CashOutBook:
                 merged[each.reference] = each
         return sorted(merged.values(), key=lambda each: each.at_us)
 
+    def paid_but_lost(
+        self, found: Sequence[TreasuryPayment], *, genesis_id: bytes, times_us: range
+    ) -> list[CashOut]:
+        """Return the paid cash-outs that the ledger has lost: their accounts have the money again.
+
+        Args:
+            times_us: The times for which `found` has all of this ledger. [µs since 1970]
+        """
+        references = {each.reference for each in found}
+        paid = (it for it in self._saved() if it.paid_on and it.genesis_id == genesis_id)
+        return [it for it in paid if it.at_us in times_us and it.reference not in references]
+
     def save(self, cash_outs: Sequence[CashOut], *, is_whole: bool = False) -> None:
         """Save some cash-outs.
 
