@@ -27,10 +27,10 @@ PAGE_SIZE = 256
 
 _LINES = {
     BookColumn.CREDIT: ("credit", "What the treasury has paid to the account."),
-    BookColumn.EARNINGS: ("earnings", ""),
+    BookColumn.EARNINGS: ("earnings", "Less refunds and unused prepayments."),
     BookColumn.SPENDING: ("spending", "The site's own purchases."),
     BookColumn.TRANSFERS: ("transfers", "Without a sale."),
-    BookColumn.CASH_OUTS: ("cash-outs", "The town's payout, which its treasurer pays by bank."),
+    BookColumn.CASH_OUTS: ("cash-outs", "No revenue: the town's treasurer pays this by bank."),
 }
 
 
@@ -201,7 +201,7 @@ def town_part(
     rows = [
         (
             receipts.days.cell(each.at_us),
-            *(_LINES[each.column][0], exact_cell(each.amount), each.id[:REFERENCE_DIGITS]),
+            *(_kind_of(each), exact_cell(each.amount), each.id[:REFERENCE_DIGITS]),
             receipts.name_of(keys[each.id]) if each.id in keys else "",
         )
         for each in changes
@@ -215,6 +215,11 @@ def town_part(
         _balance_lines(changes, closing=statement.balance - later),
         sheets=[SalesTable("ledger", head, rows, has_cents=True)],
     )
+
+
+def _kind_of(change: AccountChange) -> str:
+    is_returned = change.column is BookColumn.EARNINGS and change.amount < 0
+    return "refund or unused prepayment" if is_returned else _LINES[change.column][0]
 
 
 def _balance_lines(changes: Sequence[AccountChange], *, closing: int) -> list[Line]:

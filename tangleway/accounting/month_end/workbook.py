@@ -5,7 +5,7 @@ below that gives the sum of its other book.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from tangleway.accounting.month_end.comparison import Adjustment, Deviation
@@ -15,6 +15,7 @@ from tangleway.accounting.month_end.unsold_energy import UnsoldMonth, kwh_cell
 from tangleway.accounting.movements import DEBT, DIFFERENCE, LOST, Movement
 from tangleway.accounting.sales_accounts import AccountTables, exact_cell
 from tangleway.basics.workbooks import Cell, SalesTable
+from tangleway.negotiation import Service
 from tangleway.records.listed_sales import PaymentWay
 
 EXPLANATIONS: dict[str, str] = {
@@ -36,6 +37,8 @@ PAYERS = {
     PaymentWay.PREPAID_CARD: "Paid from the balances of cards that you have sold.",
     PaymentWay.BANK_CARD: "Paid through Stripe.",
 }
+
+SOLD = {Service.CHARGE: "charging", Service.PARK: "parking", Service.TOLL: "tolls"}
 
 
 class _Row(NamedTuple):
@@ -117,19 +120,21 @@ class MonthWorkbook:
         for way, explanation in PAYERS.items():
             yield self._revenue_row(way, self._receipts.revenue(way), explanation)
         whole = [each for each in self._receipts.movements if not each.other]
-        yield self._revenue_row(
-            "total", whole, 'Receipts less credit notes: see the sheet "sales".'
-        )
+        total = 'Receipts less credit notes, taxes included: see the sheet "sales".'
+        yield self._revenue_row("total", whole, total)
         sales = [each for each in whole if each.is_sale]
         yield self._revenue_row("of which sales", sales, f"Number of sales: {len(sales)}.")
         refunds = [each for each in whole if not each.is_sale]
         yield self._revenue_row("of which refunds", refunds, "Including lost disputes.")
 
-        by_rate: defaultdict[str, list[Movement]] = defaultdict(list)
-        for each in whole if self._tables.has_taxes else ():
-            by_rate[self._tables.tax_names(each)].append(each)
-        for name, group in by_rate.items() if len(by_rate) > 1 else ():
-            yield self._revenue_row(f"of which with {name or 'no tax'}", group, "")
+        yield from self._split_rows(
+            whole, lambda it: f"for {SOLD.get(it.sale.service, it.sale.service)}", "Less refunds."
+        )
+        if self._tables.has_taxes:
+            rate = "A sale keeps the rate of its day, and so does its refund."
+            yield from self._split_rows(
+                whole, lambda it: f"with {self._tables.tax_names(it) or 'no tax'}", rate
+            )
 
         others = Counter[str]()
         for each in self._receipts.movements:
@@ -138,6 +143,16 @@ class MonthWorkbook:
             if kind:
                 explanation = EXPLANATIONS[kind]
                 yield _Row(f"not in the total: {kind}", exact_cell(amount), explanation)
+
+    def _split_rows(
+        self, whole: list[Movement], name_of: Callable[[Movement], str], explanation: str
+    ) -> Iterator[_Row]:
+        """Yield the revenue of each group, unless there is only one."""
+        groups: defaultdict[str, list[Movement]] = defaultdict(list)
+        for each in whole:
+            groups[name_of(each)].append(each)
+        for name in sorted(groups) if len(groups) > 1 else ():
+            yield self._revenue_row(f"of which {name}", groups[name], explanation)
 
     def _revenue_row(self, item: str, group: list[Movement], explanation: str) -> _Row:
         amount = exact_cell(sum(each.amount for each in group))

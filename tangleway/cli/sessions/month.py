@@ -106,7 +106,8 @@ def close_month(
 
     output = output or Path(f"{name}-{days.first:%Y-%m}.xlsx")
     write_sheets(sheets, output)
-    say(*_summary_lines(sheets[0]), "", f"wrote {output}")
+    hint = "Amounts include taxes, apart from net. The workbook explains these lines."
+    say(*_summary_lines(sheets[0]), "", hint, f"wrote {output}")
     _report(workbook)
 
 

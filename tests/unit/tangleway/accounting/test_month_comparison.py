@@ -9,7 +9,10 @@ from ledger_core import Currency
 from tangleway.accounting.month_end.card_matching import CardClaim, CardPayment, match_payments
 from tangleway.accounting.month_end.comparison import Posting, compare, in_month
 from tangleway.accounting.month_end.receipts import MonthReceipts
+from tangleway.accounting.month_end.unsold_energy import unsold_energy
+from tangleway.accounting.month_end.workbook import MonthWorkbook
 from tangleway.accounting.movements import Movement
+from tangleway.accounting.sales_accounts import AccountTables
 from tangleway.accounting.sold_sessions import Days
 from tangleway.negotiation import Service
 from tangleway.records.listed_sales import PaymentWay
@@ -77,3 +80,26 @@ def test_payment_of_a_parked_car_is_no_revenue_before_its_receipt(tmp_path):
     postings = receipts.postings(receipts.paid(PaymentWay.TOWN), [])
     [found] = compare(postings, [now(2_000_000, key="ab")])
     assert (found.reason, found.amount) == ("paid by cars that are still parked", 2_000_000)
+
+
+@pytest.mark.parametrize(
+    ("services", "expected"),
+    [
+        ("toll charge toll", {"of which for charging": 2, "of which for tolls": 4}),
+        ("toll toll", {}),
+    ],
+)
+def test_summary_splits_the_revenue_of_several_services(services, expected):
+    euro, ended = Currency("EUR"), dt.datetime(2027, 3, 31, tzinfo=dt.UTC)
+    origin, days = SaleOrigin("mill", "pilot", euro), Days(ended.date(), ended.date(), dt.UTC)
+    movements = [
+        Movement(
+            BookedSale(str(n), Service(it), None, "", 0, 0, 1, 2_000_000), origin, ended, ended
+        )
+        for n, it in enumerate(services.split())
+    ]
+    receipts = MonthReceipts(movements, [], days=days, currency=euro)
+    workbook = MonthWorkbook(AccountTables(movements), receipts, [], unsold=unsold_energy([], days))
+
+    rows = workbook.sheets(title="mill")[0].rows
+    assert {item: euros for _, item, euros, *_ in rows if "which for" in item} == expected
