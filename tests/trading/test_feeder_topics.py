@@ -74,6 +74,30 @@ async def test_unreadable_or_silent_value_is_unsafe_until_a_power_arrives(settin
         assert await after(good) == (40_000, [])
 
 
+@pytest.mark.alerts("feeder-input-missing")
+@pytest.mark.parametrize(
+    ("options", "good", "codes"),
+    [
+        ({}, b"40000", (b"-9999", b"-1", b"-32768", b"65535", b"-500000", b"4294967295")),
+        ({"inverted": True}, b"-40000", (b"-9999", b"9999")),
+        ({"unit": "kW"}, b"40", (b"-9999",)),
+        ({"phase_paths": ("a", "b")}, b'{"a": 20000, "b": 0}', (b'{"a": -9999, "b": 0}',)),
+    ],
+)
+async def test_error_code_or_impossible_power_is_unsafe(options, good, codes):
+    async with reporting(others_topic=TOPIC, others_format=PowerOptions(**options)) as after:
+        for code in codes:
+            assert await after(good) == (40_000, [])
+            assert await after(code) == (0, ["feeder-input-missing"])
+
+
+async def test_export_may_pass_through_an_error_code_but_not_stay_there():
+    async with reporting(others_topic=TOPIC) as after:
+        for payload in (b"-120000", b"-120000", b"-9500", b"-9999", b"-10200", b"-9999"):
+            assert await after(payload) == (80_000, [])
+        assert await after(b"-9999") == (0, ["feeder-input-missing"])
+
+
 @pytest.mark.alerts("feeder-zone-unknown")
 @pytest.mark.cures("feeder-zone-unknown")
 async def test_daily_profile_counts_with_its_peak_until_the_zone_is_set():

@@ -58,6 +58,11 @@ FEEDER_INPUT_UNREADABLE = FEEDER_INPUT_SILENT.worded(
     "its message is not a power, so {instead}", "send a number, or set {name}_format"
 )
 
+FEEDER_INPUT_IMPLAUSIBLE = FEEDER_INPUT_SILENT.worded(
+    "its value is an error code or far beyond limit_w, so {instead}",
+    "check the meter, and the unit in {name}_format",
+)
+
 FEEDER_ZONE_UNKNOWN = AlertKind(
     code="feeder-zone-unknown",
     severity=Severity.SOON,

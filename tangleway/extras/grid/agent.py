@@ -7,6 +7,7 @@ from functools import partial
 from tangleway.alerts.kinds.grid import FEEDER_ZONE_UNKNOWN
 from tangleway.capacity import CapacityInterval, CapacitySource, ConnectionSetup, OperatorLink
 from tangleway.extras.grid.capacity_seller import CapacitySeller
+from tangleway.extras.grid.plausible_power import PlausiblePower
 from tangleway.extras.grid.power_topic import PowerTopic
 from tangleway.extras.grid.settings import FeederSettings
 from tangleway.negotiation import Service
@@ -88,7 +89,8 @@ class FeederAgent:
             yield topic, reader("limit", options=options, apply=self._set_limit, instead=instead)
         if topic := settings.others_topic:
             options = settings.others_format
-            yield topic, reader("others", options=options, apply=self._set_others, instead=least)
+            judged = partial(reader, plausible=PlausiblePower(options, limit_w=settings.limit_w))
+            yield topic, judged("others", options=options, apply=self._set_others, instead=least)
         if topic := settings.load_topic:
             options = settings.load_format
             instead = "no load is shown"
