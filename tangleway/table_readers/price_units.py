@@ -1,5 +1,6 @@
 """Finds the unit of energy prices: euros per megawatt-hour, cents or pence per kilowatt-hour."""
 
+import math
 import re
 from collections.abc import Sequence
 from statistics import median
@@ -33,6 +34,15 @@ kilowatt-hours, often in cents."""
 _BEFORE_KWH = re.compile(r"(?:^|[(\[]|\bin) ?(?![A-Z]{3}\b)([^\W\d_]+)\.? ?/ ?(?i:kwh)")
 """Matches what stands in the place of money, as in `(senti/kWh)`, but no currency code."""
 
+_MONEY_OF_KWH = re.compile(r"(?:^|[(\[])([^()\[\]/]*)/ ?(?i:kwh)")
+"""Matches all that stands for money, as in `Price (EUR senti/kWh)`."""
+
+TAX_REMARKS = frozenset({"net", "netto", "gross", "brutto", "incl", "inkl", "excl", "exkl", "in"})
+"""Words beside a currency that are no unit."""
+
+RUPIAH_FROM = 200
+"""Where the place's currency is unknown, higher prices in `Rp` are rupiah, and not Rappen."""
+
 WHOLE_UNITS = frozenset({"fr", "sfr", "francs", "franken", "rs", "token", "r", "rm"})
 """Words for money that are no hundredths, although they do not show the currency."""
 
@@ -51,13 +61,19 @@ class PriceUnit(msgspec.Struct, frozen=True):
 
 
 def price_unit(
-    sheet: TextTable, positions: dict[str, int], values: Sequence[float], *, user_unit: str = ""
+    sheet: TextTable,
+    positions: dict[str, int],
+    values: Sequence[float],
+    *,
+    user_unit: str = "",
+    own_currency: str = "",
 ) -> PriceUnit:
     """Return the unit of a price column, from its name, another column, or surrounding text.
 
     Args:
         positions: Positions of its columns, by purpose.
         user_unit: The unit given by the user, such as `ct/kWh`.
+        own_currency: The currency of the place, if known.
 
     Raises:
         PastFileError: The unit is unknown.
@@ -75,12 +91,19 @@ def price_unit(
     texts.append(_first_value(sheet, positions["price"]))
     words = [words_of(text) for text in texts]
     about = words_of(sheet.about)
-    money = next((unit for unit in map(money_unit, (*words, about)) if unit.currency), MoneyUnit())
+    middle = median(map(abs, values or (0.0,)))
+    own = own_currency or ("IDR" if middle >= RUPIAH_FROM else "")
+    units = (money_unit(each, own) for each in (*words, about))
+    money = next((unit for unit in units if unit.currency), MoneyUnit())
     # The text around a table may also name amounts of energy, which say nothing about prices.
     per_unit_words = tuple(word for word in about if word.startswith("per"))
     energy = next(filter(None, map(_energy_unit, (*words, per_unit_words))), "")
     # An unknown word may mean cents, so only the size of the prices can show the unit.
     unknown = "" if money.currency else next(filter(None, map(_unknown_money, texts)), "")
+    # Beside a currency, it is mostly a remark such as `spot`, unless the prices are too high.
+    is_high = middle >= PER_KWH_BELOW * PER_EURO.get(money.currency, math.inf)
+    if is_high and money.factor == 1 and not user_unit:
+        unknown = next(filter(None, map(_unknown_beside_currency, texts)), "")
     if (
         energy and not unknown
     ) or money.factor < 1:  # A price in cents is never for a megawatt-hour.
@@ -109,7 +132,7 @@ def price_unit(
 
 
 def price_numbers(
-    sheet: TextTable, positions: dict[str, int], options: TableOptions
+    sheet: TextTable, positions: dict[str, int], options: TableOptions, *, own_currency: str
 ) -> NumberColumn:
     """Return the number format of prices; if it is ambiguous, the one with realistic prices.
 
@@ -125,7 +148,13 @@ def price_numbers(
         for mark in ".,":
             number = NumberColumn(name, sheet.cells(column), decimal=mark)
             values = [value for cell in sheet.cells(column) if (value := number.read(cell))]
-            unit = price_unit(sheet, positions, values, user_unit=options.columns.get("unit", ""))
+            unit = price_unit(
+                sheet,
+                positions,
+                values,
+                user_unit=options.columns.get("unit", ""),
+                own_currency=own_currency or "CHF",  # Here, no size can show what `Rp` means.
+            )
             usual = (
                 median(map(abs, values or (0.0,))) * unit.factor / PER_EURO.get(unit.currency, 1)
             )
@@ -139,6 +168,14 @@ def _unknown_money(text: str) -> str:
     """Return the word in the place of a unit's money, if it is no word for prices."""
     words = (each for each in _BEFORE_KWH.findall(text) if each.lower() not in WHOLE_UNITS)
     return next((each for each in words if PRICE_COLUMNS[1].rank(each) is None), "")
+
+
+def _unknown_beside_currency(text: str) -> str:
+    """Return a word of a unit's money that is neither a currency nor about prices or taxes."""
+    words = (word for part in _MONEY_OF_KWH.findall(text) for word in words_of(part))
+    others = (each for each in words if each.isalpha() and not money_unit((each,)).currency)
+    unknown = (each for each in others if each not in TAXES | TAX_REMARKS | WHOLE_UNITS)
+    return next((each for each in unknown if PRICE_COLUMNS[1].rank(each) is None), "")
 
 
 def _first_value(sheet: TextTable, column: int) -> str:

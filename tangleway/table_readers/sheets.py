@@ -26,6 +26,9 @@ SEPARATORS = ";,\t|"
 HEADER_ROWS_MAX = 50
 """Number of rows at the top of a table in which the column names are searched."""
 
+FOOT_LENGTH_MAX = 2_000
+"""How much of a text's end is searched for remarks below its table. [characters]"""
+
 CELL_SIZE_MAX = 1 << 20
 """Maximum length of a cell in a table of sessions or prices. [characters]"""
 
@@ -146,7 +149,7 @@ def _join_sheets(
         *(title for title, sheet in sheets.items() if title not in alike and any(sheet.rows())),
         *others,
     ]
-    return TextTable(main.header, rows, about=main.about, left_out=left_out)
+    return TextTable(main.header, rows, about=main.about, foot=main.foot, left_out=left_out)
 
 
 def _parse_table(text: str, count_columns: CountColumns, *, separator: str, what: str) -> TextTable:
@@ -182,7 +185,21 @@ def _parse_table(text: str, count_columns: CountColumns, *, separator: str, what
     def rows_below() -> Iterator[Sequence[str]]:
         return islice(_parse_rows(text, separator), rows_to_heading, None)
 
-    return TextTable(header, rows_below, about=" ".join(" ".join(row) for row in above))
+    about = " ".join(" ".join(row) for row in above)
+    return TextTable(header, rows_below, about=about, foot=_foot(text, separator))
+
+
+def _foot(text: str, separator: str) -> str:
+    """Return the remarks below the last row with values, which has at least two of them."""
+    remarks: list[str] = []
+    for line in reversed(text[-FOOT_LENGTH_MAX:].splitlines()[1:]):
+        cells = [cell.strip('" ') for cell in line.split(separator)]
+        values = sum(is_time(cell) or is_number(cell) for cell in cells)
+        if values > 1 or (values and any(map(str.isdigit, cells[0][:1]))):
+            return " ".join(reversed(remarks))
+        if not values:
+            remarks += filter(None, reversed(cells))
+    return ""
 
 
 def _guess_header(text: str, separator: str) -> tuple[int, int, int, str]:

@@ -1,4 +1,4 @@
-"""Finds the time zone that a table states: in the heading of its times, a column, or its title."""
+"""Finds the time zone that a table states: in the heading of its times, a column, title or foot."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -44,6 +44,13 @@ _UTC = (
     r"UTC|GMT|ZULU|(?<=\()(Z|utc|(UT|TU)(?=\)))|(?<=imes )utc|(?<= in )utc"
     r"|(?i:coordinated universal|universal time|weltzeit|temps universel|greenwich mean)"
 )
+
+_TIME_WORD = r"(?i:time|stamp|date|datum|zeit|hour|start|end)"
+_UTC_BESIDE_TIME = re.compile(
+    rf"(?<![^\W_])(?i:utc|gmt)(?={_TIME_WORD})"
+    rf"|{_TIME_WORD}((?i:utc|gmt)|(_z|[ _-]?\[?Z)(?![+-]))(?![^\W_])"
+)
+"""Matches the zone in `utctime`, `timeutc` and `Time Z`."""
 
 _BARE_OFFSET = re.compile(r"(?<=[(\[])(?=[+\u2212-]\d\d:\d\d[)\]])")
 """Matches where `Start (+01:00)` lacks the word `UTC`."""
@@ -107,7 +114,8 @@ def zone_of_table(sheet: TextTable, heading: str) -> StatedZone:
     columns = ((name, sheet.cells(at)) for at, name in enumerate(sheet.header))
     # If a table has its times on two clocks, the title may mean the other one.
     has_other = any(named_zone(name) == "UTC" for name in sheet.header if not _LABEL.search(name))
-    return stated_zone(heading, columns=columns, title="" if has_other else sheet.about)
+    around = "" if has_other else f"{sheet.about} {sheet.foot}"
+    return stated_zone(heading, columns=columns, title=around)
 
 
 def named_zone(text: str) -> str:
@@ -116,7 +124,7 @@ def named_zone(text: str) -> str:
     >>> named_zone("MTU (CET/CEST)"), named_zone("HourUTC"), named_zone("Start (UTC+1)")
     ('Europe/Brussels', 'UTC', 'Etc/GMT-1')
     """
-    text = _BARE_OFFSET.sub("UTC", text)
+    text = _UTC_BESIDE_TIME.sub(" UTC ", _BARE_OFFSET.sub("UTC", text))
     words = (word.upper() for word in words_of(text) if _ANY_CASE.fullmatch(word))
     return _zone_in_text(" ".join((text, *words)), _NAMES.items(), _DOUBTFUL_NAMES.items())
 

@@ -33,6 +33,7 @@ class TextTable:
         header: The names of its columns.
         rows: Returns an iterator over its rows; each call starts at the first row.
         about: Text around the table: a title, or values that apply to all rows.
+        foot: Text below the table.
         left_out: Names of the workbook's sheets that are not read, because their content differs.
         is_document: Whether the table comes from JSON, in which the names were chosen by programs.
         zones: The time zones of columns, by position, if the source knows more than the text shows.
@@ -44,6 +45,7 @@ class TextTable:
         rows: Callable[[], Iterator[Sequence[str]]],
         *,
         about: str = "",
+        foot: str = "",
         left_out: Sequence[str] = (),
         is_document: bool = False,
         zones: Mapping[int, str] | None = None,
@@ -51,6 +53,7 @@ class TextTable:
         self.header = [" ".join(each.split()) for each in header]
         self.rows = rows
         self.about = about
+        self.foot = foot
         self.left_out = tuple(left_out)
         self.is_document = is_document
         self.zones = zones or {}
@@ -67,6 +70,7 @@ class TextTable:
             header or self.header,
             rows,
             about=self.about,
+            foot=self.foot,
             left_out=self.left_out,
             is_document=self.is_document,
             zones=self.zones,

@@ -21,6 +21,7 @@ _SIGNS = {
     "€": "EUR", "euro": "EUR", "euros": "EUR", "£": "GBP", "pound": "GBP", "pounds": "GBP",
     "$": "USD", "dollar": "USD", "dollars": "USD", "¥": "JPY", "zl": "PLN", "kc": "CZK",
     "ft": "HUF", "tokens": "tokens", "lei": "RON", "kr": "kr", "kronor": "SEK", "kroner": "kr",
+    "rupiah": "IDR",
 }  # fmt: skip
 """The currency for each symbol or name."""
 
@@ -33,6 +34,7 @@ _HUNDREDTHS = {
     "sentti": "EUR", "senttia": "EUR", "centi": "EUR", "centai": "EUR", "centov": "EUR",
     "centen": "EUR", "eurocent": "EUR", "eurocents": "EUR", "eurct": "EUR", "ceur": "EUR",
     "eurc": "EUR", "hal": "CZK", "filler": "HUF", "bani": "RON", "grosze": "PLN", "oere": "kr",
+    "centu": "EUR", "centy": "EUR", "centow": "EUR", "centa": "EUR", "centas": "EUR",
 }  # fmt: skip
 """The currency for each name of a hundredth, such as `cent`. Three currencies have an öre; `kr`
 stands for any of them."""
@@ -50,12 +52,17 @@ class MoneyUnit(msgspec.Struct, frozen=True):
     """The unit's value in the currency, for example 0.01 for cents."""
 
 
-def money_unit(words: Sequence[str]) -> MoneyUnit:
+def money_unit(words: Sequence[str], own: str = "") -> MoneyUnit:
     """Return the unit in a name such as `ct/kWh` or `Kosten (NOK)`.
 
     >>> money_unit(("preis", "ct", "perkwh")), money_unit(("cost", "nok"))
     (MoneyUnit(currency='EUR', factor=0.01), MoneyUnit(currency='NOK', factor=1.0))
+
+    Args:
+        own: The currency of the place, if known. It tells the rupiah's `Rp` from Swiss Rappen.
     """
+    if "idr" in words or "rupiah" in words or (own == "IDR" and "chf" not in words):
+        words = ["idr" if word == "rp" else word for word in words]
     others = [word for word in words if word not in _SIGNS and word not in CURRENCIES]
     followed = zip(others, (*others[1:], ""), strict=False)
     hundredth = next(

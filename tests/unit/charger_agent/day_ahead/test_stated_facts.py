@@ -52,6 +52,11 @@ def counting(starts):
         ("Time;UTC offset", ZoneInfo("Europe/Helsinki"), ";%z"),
         ("Time;Basis", ZoneInfo("Europe/Lisbon"), ";Europe/Lisbon"),
         ("Time (UTC+1)", CET, ""),
+        ("Time Z", dt.UTC, ""),
+        ("time_z", dt.UTC, ""),
+        ("utctime", dt.UTC, ""),
+        ("datetimeutc", dt.UTC, ""),
+        ("Time Zurich", BERLIN, ""),
         ("Time (GMT+05:30)", ZoneInfo("Asia/Kolkata"), ""),
         ("Time (Europe/London)", ZoneInfo("Europe/London"), ""),
         ("Time zone;UTC\nTime", dt.UTC, ""),
@@ -140,6 +145,8 @@ def test_words_for_cents_are_understood(unit):
     ("unit", "currency", "prices"),
     [
         ("Price (λεπτά/kWh)", "EUR", [1.5] * 48),
+        ("Price (EUR λεπτά/kWh)", "EUR", [1.5] * 48),
+        ("Price (Rp/kWh)", "CHF", [1400] * 48),
         ("Price (EUR/kWh)", "EUR", [12] * 48),
         ("Price (EUR/kWh)", "EUR", [0.2] * 30 + [20] * 18),
         ("Price per kWh", "CZK", [300] * 48),
@@ -183,3 +190,38 @@ def test_saved_days_of_cents_or_zeros_are_not_restored():
     kept = PriceReader(currency="EUR").plausible(saved, starts[0].astimezone(BERLIN))
 
     assert list(kept.values()) == [0.2] * 96
+
+
+@pytest.mark.parametrize(
+    ("foot", "zone"),
+    [
+        ("\nAll times in UTC\n", dt.UTC),
+        ("Average;33.5\nTime zone;Europe/Helsinki\nSource: exchange", ZoneInfo("Europe/Helsinki")),
+        ("Exported 2026-07-09 13:05 UTC", BERLIN),
+        ("Exported;2026-07-09 13:05 UTC", BERLIN),
+    ],
+)
+def test_zone_counts_below_the_table(foot, zone):
+    found, cents = read("Time;Price (ct/kWh)", [*rows_in(zone, times()), foot], times())
+    assert (cents, found.warning) == (counting(times()), "")
+
+
+@pytest.mark.parametrize(
+    ("unit", "currency", "written", "price"),
+    [
+        ("EUR centů/kWh", "EUR", "1.5", 0.015),
+        ("EUR brutto/kWh", "EUR", "1.5", 1.5),
+        ("EUR Awattar/kWh", "EUR", "0.25", 0.25),
+        ("Rp/kWh", "IDR", "1400", 1400),
+        ("Rp/kWh", "IDR", "150", 150),
+        ("Rp/kWh", "", "1400", 1400),
+        ("Rp/MWh", "IDR", "1400000", 1400),
+        ("Rp./kWh", "CHF", "14", 0.14),
+        ("Rp./kWh", "", "14", 0.14),
+    ],
+)
+def test_word_for_money_is_read_in_its_context(unit, currency, written, price):
+    rows = (f"{at.isoformat()};{written}" for at in times())
+    found, cents = read(f"Time;Price ({unit})", rows, times(), currency=currency)
+
+    assert (cents, found.warning) == ([round(100 * price, 3)] * 48, "")
