@@ -83,6 +83,9 @@ REMARK_HEADING = _any_of(
 )
 """Such a column may say that a zero is no reading, too."""
 
+TYPE_HEADING = _any_of(r"<(type?|tipo|art|kind|soort|source)>")
+"""Such a column has statuses only if its cells show it: it may also name tariffs or directions."""
+
 _MEASURED = _any_of(
     r"^(L1|W|A|R|M|OK|A04)$|<(ok|measured|actual|real|r[eé]el|valid|gemessen|gemeten|g(ü|ue)ltig)",
     r"<(wahr|echt|mesur|misurat|uppmätt|mitattu|naměřen|good|final)",
@@ -93,7 +96,7 @@ _NEGATION = _any_of(r"<(not|no|nicht|kein\w*|niet|geen|non|pas|ej|inte|ei)>")
 _NO_VALUE = _any_of(
     r"^(A02|n/?a)$|<(not|no|nicht|kein\w*|niet|geen|non|pas) (de )?(avail|verf|vorh|besch|disp)",
     r"<(not|nicht|niet|non|no|kein\w*|geen) (ok|measur|gemessen|gemeten|mesur|dat|val|wert|mess)",
-    r"unknown|unbekannt|unavail",
+    r"unknown|unbekannt|unavail|<(not?|kein\w*|nicht)[ _-]?(read|ables|abgeles)|<unread",
 )
 
 _GRADES = {
@@ -168,6 +171,12 @@ def is_known_status(status: str) -> bool:
 def means_no_value(status: str) -> bool:
     """Return whether a status says that there is no reading."""
     return bool(_NO_VALUE.search(status)) and not grade_of(status)
+
+
+def is_about_reading(cell: str) -> bool:
+    """Return whether a cell is certainly a status, unlike a letter or a bare `unknown`."""
+    is_word = len(cell) > len("n/a") and cell.casefold() not in {"unknown", "unbekannt"}
+    return is_word and (is_known_status(cell) or means_no_value(cell))
 
 
 def means_zero(status: str) -> bool:

@@ -200,6 +200,10 @@ class TableLayout:
                 (
                     re.search("(?i)status|qualit", heading := table.heading(at))
                     or headings.REMARK_HEADING.search(heading)
+                    or (
+                        headings.TYPE_HEADING.search(heading)
+                        and any(map(headings.is_about_reading, self._few_texts(at)))
+                    )
                 )
                 and not headings.unit_in(heading)
                 and len(table.body.distinct(at)) <= DESCRIPTIONS_MAX

@@ -42,6 +42,7 @@ from tangleway.extras.community.placeholders import (
     StatusColumn,
     stale_counts,
     stale_energies,
+    stuck_counts,
 )
 from tangleway.extras.community.quarter_tables import (
     FILE_NAME,
@@ -335,8 +336,12 @@ class _TableReader:
             are_counts = kind == "register" or (
                 not kind and all(is_register(c, table) for c in own)
             )
-            source, energy, quality = self._sum_of(own, are_counts=are_counts)
             key = meter or self._meter_outside(direction)
+            listed = self._meters.directions[key]
+            feeds = (direction or min(listed)) is Direction.FEEDS and Direction.FEEDS in listed
+            # One of several tariffs may rest for a season.
+            is_roof = feeds and len(own) == 1
+            source, energy, quality = self._sum_of(own, are_counts=are_counts, is_roof=is_roof)
             source = msgspec.structs.replace(source, meter=self._meters.ids[key])
             is_sure = bool(stated) and (
                 has_both or (stated is Direction.FEEDS and len(chosen) == 1)
@@ -366,7 +371,9 @@ class _TableReader:
             numbers[column.rows], self._layout.status(column.position)[1][column.rows]
         )
 
-    def _sum_of(self, columns: Columns, *, are_counts: bool) -> tuple[Source, Values, Values]:
+    def _sum_of(
+        self, columns: Columns, *, are_counts: bool, is_roof: bool
+    ) -> tuple[Source, Values, Values]:
         """Return how some tariffs are read, the sum of their energies, and its quality."""
         energies = []
         grades = []
@@ -377,7 +384,9 @@ class _TableReader:
             values = column.values
             for at in self._layout.remark_columns(column.position):
                 values = self._without_zeros(values, at, rows=column.rows, quarters=quarters)
-            values = self._without_stalls(values, quarters, name, are_counts=are_counts)
+            values = self._without_stalls(
+                values, quarters, name, are_counts=are_counts, is_roof=is_roof
+            )
             scaled = values * MILLI_WH[unit or "kWh"]
             energies.append(self._by_quarter(scaled, quarters, name, is_register=are_counts))
             if self._layout.status_columns:
@@ -468,21 +477,29 @@ class _TableReader:
         return values
 
     def _without_stalls(
-        self, values: Values, quarters: Indexes, meter: str, *, are_counts: bool
+        self, values: Values, quarters: Indexes, meter: str, *, are_counts: bool, is_roof: bool
     ) -> Values:
-        """Return values without those of a logger that has stood still, and then caught up."""
+        """Return values without those of a logger that has stood still."""
         known = np.flatnonzero(~np.isnan(values))
         times, first = np.unique(quarters[known], return_index=True)
         ordered = values[known[first]]
-        stale = times[stale_counts(ordered) if are_counts else stale_energies(np.abs(ordered))]
-        if not len(stale):
-            return values
-        if days := self._days_text(stale):
-            self._file.notes.append(
-                f"{meter} stands still or reads 0 on {days}, and then jumps, so those readings"
-                " count as missing: get them from the grid operator"
-            )
-        return np.where(np.isin(quarters, stale), np.nan, values)
+        if are_counts:
+            stalls = {
+                "and then jumps": stale_counts(ordered, times),
+                "until the file ends": stuck_counts(ordered, times, is_roof=is_roof),
+            }
+        else:
+            stalls = {"and then jumps": stale_energies(np.abs(ordered), times)}
+        for ending, is_stale in stalls.items():
+            if not is_stale.any():
+                continue
+            values = np.where(np.isin(quarters, times[is_stale]), np.nan, values)
+            if days := self._days_text(times[is_stale]):
+                self._file.notes.append(
+                    f"{meter} stands still or reads 0 on {days}, {ending}, so those readings"
+                    " count as missing: get them from the grid operator"
+                )
+        return values
 
     def _days_text(self, quarters: Indexes) -> str:
         """Return the month's days with some quarter hours; empty if all lie outside."""

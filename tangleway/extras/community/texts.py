@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from hashlib import sha256
+from operator import sub
 
 import msgspec
 
@@ -20,6 +21,9 @@ from tangleway.extras.community.shares import MILLI_WH_PER_KWH, WHOLE_SHARE, kwh
 FINGERPRINT_DIGITS = 16
 """Length of the hash by which members compare their sums: too long to forge, short enough to read
 aloud."""
+
+IDLE_DAYS_MIN = 2
+"""A bill names a meter that has counted nothing on so many last days, and never rested longer."""
 
 TIMES = {"start": "times are starts", "end": "times are ends", "register": "counts of registers"}
 
@@ -139,7 +143,26 @@ def _explanations(bill: MemberBill) -> Iterator[str]:
     }
     yield from (text.format(quarters_text(number)) for text, number in doubtful.items() if number)
     if not any(doubtful.values()):
-        yield "All of your quarter hours were measured."
+        yield from list(_standstills(bill)) or ["All of your quarter hours were measured."]
+
+
+def _standstills(bill: MemberBill) -> Iterator[str]:
+    """Yield a sentence for each meter that rests until the month ends: no file shows why."""
+    month = BillingMonth(bill.month, bill.time_zone)
+    directions = (
+        ("drawn", bill.draws, [day.drawn_milli_wh for day in bill.days]),
+        ("fed in", bill.feeds, [day.fed_milli_wh for day in bill.days]),
+    )
+    for words, meters, energies in directions:
+        counted = [at for at, energy in enumerate(energies) if energy]
+        if not counted or all(each.last_day < month.days[-1] for each in meters):
+            continue
+        idle_days = len(energies) - 1 - counted[-1]
+        if idle_days >= max([IDLE_DAYS_MIN, *map(sub, counted[1:], counted)]):
+            yield (
+                f"No reading is missing. Your meter shows nothing {words} after"
+                f" {month.days[counted[-1]]}, which is right unless it is stuck."
+            )
 
 
 def bill_name(bill: MemberBill) -> str:

@@ -46,6 +46,8 @@ def with_roof(street, rows):
         ("Status", "gültig", "nicht gültig"),
         ("Valid", "true", "false"),
         ("Read type", "Actual", "No read"),
+        ("Type", "Actual", "No read"),
+        ("Type", "Interval", "No read"),
         ("Status", "OK", ""),
         ("Status", "220", "20"),
         ("Bemerkung", "", "Ausfall"),
@@ -62,6 +64,12 @@ def test_zeros_with_an_unknown_status_are_missing(street, heading, good, bad):
     assert "no bills were issued" in street.bills("--issue")[1]
 
 
+def in_two_steps(counts, n):
+    if n == 1200:
+        return (counts[912] + counts[n]) // 2
+    return counts[912 if 912 <= n < 1200 else n]
+
+
 @pytest.mark.parametrize(
     ("shown", "gap"),
     [
@@ -71,16 +79,53 @@ def test_zeros_with_an_unknown_status_are_missing(street, heading, good, bad):
         (lambda counts, n: counts[912 if 912 <= n < 920 else n], "8 quarter hours on 10"),
         (lambda counts, n: 0 if 912 <= n < 924 else counts[n], "13 quarter hours on 10"),
         (lambda counts, n: counts[2832 if 2832 <= n < 2900 else n], "48 quarter hours on 30"),
+        (in_two_steps, "289 quarter hours on 10-13"),
+        (lambda counts, n: counts[min(n, 2400)], "455 quarter hours on 26-30"),
+        (lambda counts, n: counts[min(n, 2880)], None),
+        (lambda counts, n: counts[n] if n <= 2784 else 0, "96 quarter hours on 30"),
     ],
-    ids=["healthy", "whole kWh", "three days", "two hours", "zeros", "until July"],
+    ids=[
+        *("healthy", "whole kWh", "three days", "two hours", "zeros", "until July"),
+        *("two steps", "stuck", "dark day", "zeros to the end"),
+    ],
 )
-def test_register_that_stands_still_and_then_jumps_has_a_gap(street, shown, gap):
+def test_register_that_has_stalled_has_a_gap(street, shown, gap):
     times = JUNE + starts("2026-07")[:96]
     counts = list(accumulate(map(sun_wh, times), initial=2_400_000))
     rows = ((f"{at:%F %R}", f"{shown(counts, n) / 1000:.4f}") for n, at in enumerate(times))
     with_roof(street, [("Time", "Counter (kWh)"), *rows])
 
     assert street.result()["gaps"] == ([f"ben has no reading for {gap} June"] if gap else [])
+
+
+@pytest.mark.parametrize(
+    ("meter", "member", "hours", "words"),
+    [("AT001", "anna", range(24), "drawn"), ("AT003", "ben", range(9, 16), "fed in")],
+    ids=["empty house", "snow"],
+)
+def test_register_that_may_be_idle_is_billed_and_named_on_its_bill(
+    street, meter, member, hours, words
+):
+    street.put(street.steady(**dict.fromkeys({"AT001", "AT002", "AT003"} - {meter}, 100)))
+    counts = accumulate((200 * (at.day < 26 and at.hour in hours) for at in JUNE), initial=50_000)
+    times = JUNE + starts("2026-07")[:1]
+    rows = ((f"{at:%F %R}", f"{wh / 1000:.4f}") for at, wh in zip(times, counts, strict=True))
+    (street.files / f"{meter}.csv").write_text(table([("Time", "Counter (kWh)"), *rows]))
+
+    result = street.result()
+    assert result["gaps"] == []
+    assert not [each for each in result["notes"] if "stands still" in each]
+    assert street.bills("--issue")[0] == 0
+    bill = " ".join((street.files / "bills-1" / f"{member}-1.txt").read_text().split())
+    assert f"shows nothing {words} after 2026-06-25" in bill
+    assert "were measured" not in bill
+
+
+def test_type_that_is_no_status_leaves_the_zeros_of_the_night(street):
+    rows = ((f"{at:%F %R}", sun_wh(at) / 1000, "Sun" if sun_wh(at) else "Dark") for at in JUNE)
+    with_roof(street, [("Start", "kWh", "Type"), *rows])
+
+    assert street.result()["gaps"] == []
 
 
 def test_idle_meter_may_have_the_status_of_the_others(street):
@@ -98,8 +143,8 @@ def test_meters_that_often_rest_have_no_placeholders():
         charges = np.repeat(chance.random(240) < 0.1, 12) * chance.uniform(2_000, 2_750, 2_880)
         home = np.maximum(chance.gamma(2, 60, 2_880) - chance.uniform(0, 200, 2_880), 0)
         for energies in (charges.round(), home.round()):
-            assert not stale_energies(energies).any(), seed
-            assert not stale_counts(energies.cumsum() + 5_000).any(), seed
+            assert not stale_energies(energies, np.arange(2_880)).any(), seed
+            assert not stale_counts(energies.cumsum() + 5_000, np.arange(2_880)).any(), seed
 
 
 def half_year(zone):
