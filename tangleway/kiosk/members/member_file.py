@@ -33,7 +33,7 @@ from tangleway.kiosk.members.headings import (
     column_places,
 )
 from tangleway.kiosk.members.member_rows import MemberRows, member_rows
-from tangleway.kiosk.members.validity import validity_columns
+from tangleway.kiosk.members.validity import SideColumn, validity_columns
 from tangleway.kiosk.payments import ChargeRequest
 from tangleway.settings.prices_in_cents import CENTS_PER_UNIT
 from tangleway.table_readers import table_text, words_of
@@ -213,7 +213,9 @@ class _MemberReader:
         used |= self._validity.keys()
         self._problems = list(_unread_columns(table, self._places, used=used, currency=currency))
         limit_title = _joined(table.heading, self._places.get("limit", []))
-        self._has_cents = money_unit(words_of(f"{limit_title} /kWh")).factor < 1
+        self._has_cents = (
+            money_unit(words_of(f"{limit_title} /kWh"), currency.code or "").factor < 1
+        )
         self._usual_width = min(map(len, rows), default=0)
         self._by_badge = dict[str, ListedMember]()
         self._blocked = set[tuple[str, ListedMember]]()
@@ -285,7 +287,8 @@ class _MemberReader:
         if self._table.heading and any(row[max(len(self._table.heading), self._usual_width) :]):
             doubts.append("it has more cells than the heading: put quotes around those with commas")
         first_row, _ = self._first_rows[name_key(member.name)]
-        is_unstated = not _joined(row, list(self._validity))
+        own = [at for at, each in self._validity.items() if not isinstance(each, SideColumn)]
+        is_unstated = not _joined(row, own)
         if is_unstated and first_row != number and self._has_ended(first_row):
             doubts.append(
                 f"this badge works, although row {first_row} is blocked or has ended: fill in its"
@@ -293,8 +296,13 @@ class _MemberReader:
             )
 
     def _applies(self, row: Sequence[str], doubts: list[str]) -> bool:
-        columns = self._validity.items()
-        return all(each.applies(_joined(row, [at]), self._today, doubts) for at, each in columns)
+        for at, column in self._validity.items():
+            own = list[str]()
+            if not column.applies(_joined(row, [at]), self._today, own):
+                doubts[:] = own  # The other columns' doubts say that the badge works.
+                return False
+            doubts += own
+        return True
 
     def _has_ended(self, number: int) -> bool:
         """Return whether a row's state or date may be meant for the member, not for one badge."""
@@ -401,7 +409,7 @@ def _unread_columns(
 
 def _has_other_unit(title: str, currency: Currency) -> bool:
     """Return whether the heading of limits names energy, another currency or an unknown unit."""
-    money = money_unit(words_of(f"{title} /kWh"))
+    money = money_unit(words_of(f"{title} /kWh"), currency.code or "")
     if not money.currency:
         unit = re.search(r"[(\[](.+)[)\]]|\bin (.+)", title.lower())
         is_unknown = unit and not USUAL_UNIT.search(unit[0]) and "token" not in unit[0]

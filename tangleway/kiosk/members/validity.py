@@ -3,6 +3,7 @@
 import datetime as dt
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import lru_cache
 
 from ledger_core import InputError
@@ -47,6 +48,17 @@ _END_TITLE = re.compile(
 _START_TITLE = re.compile(
     r"\b(valid|active|gue?ltig|geldig|valable) (from|ab|von|vanaf|du)\b|^(start( date)?|from)$"
 )
+
+_PAYMENT_TITLE = re.compile(r"payment|zahl")
+_OTHER_END_TITLE = re.compile(
+    r"paid|payment|zahl|betaald|\bpaye|\b(fees?|dues|rent|rental|tuv)\b|beitrag|\bleas(e|ing)|miet"
+    r"|insur|versicher|licen[cs]e|fue?hrerschein|warranty|garantie|probation|probezeit|discount"
+)
+"""Matches what may end while the membership continues."""
+_BLOCKED = re.compile(
+    r"\b((un)?b?locked|suspend\w+|banned|barred|(ge|ent)?sperr\w*|bloq\w+|geblokkeerd|blocc\w+)\b"
+)
+"""Matches the states that are about the member even under `Payment`, unlike `cancelled`."""
 
 SHOWN_LENGTH_MAX = 40
 """How much of a cell a sentence quotes. [characters]"""
@@ -138,7 +150,46 @@ class DateColumn:
         return any(verdicts)
 
 
-ValidityColumn = StateColumn | DateColumn
+class PaymentStateColumn:
+    """A column such as `Payment status`, in which `open` or `no` blocks nobody."""
+
+    def __init__(self, title: str) -> None:
+        self._title = title
+
+    def applies(self, cell: str, _today: dt.date, doubts: list[str]) -> bool:
+        if _is_on(cell) is not False:
+            return True
+        if _BLOCKED.search(_plain(cell)):
+            return False
+        doubts.append(
+            f"{cell[:SHOWN_LENGTH_MAX]!r} in {self._title!r} may be only about a payment, so the"
+            " badge works: write blocked to block it, or else empty the cell"
+        )
+        return True
+
+
+class OtherEndColumn:
+    """A column such as `Paid until` or `Lease end`, which need not end the membership."""
+
+    def __init__(self, title: str, cells: set[str]) -> None:
+        self._title = title
+        self._dates = DateColumn(title, cells, is_end=True)
+
+    def applies(self, cell: str, today: dt.date, doubts: list[str]) -> bool:
+        with suppress(InputError):
+            if not self._dates.applies(cell, today, []):
+                doubts.append(
+                    f"{cell[:SHOWN_LENGTH_MAX]!r} in {self._title!r} has passed, but may not end"
+                    ' the membership, so the badge works: name the column "valid until" if it does,'
+                    " or else update or delete the date"
+                )
+        return True
+
+
+SideColumn = PaymentStateColumn | OtherEndColumn
+"""A column that is mainly about something else than the badge."""
+
+ValidityColumn = StateColumn | DateColumn | SideColumn
 
 
 def validity_columns(
@@ -158,10 +209,17 @@ def validity_columns(
             has_dates and (says_on is False or _VALID_TITLE.search(plain))
         )
         is_history = says_on and has_dates and not (is_end or _is_start(plain))  # As `Activated`.
-        is_unrelated = re.search(r"mail|news|payment|zahl|marital|famil(?!y member)", plain)
+        is_unrelated = re.search(r"mail|news|marital|famil(?!y member)", plain)
         if not cells or is_history or is_unrelated:
             continue
-        if has_dates and _is_start(plain):
+        is_other_end = not is_state and _OTHER_END_TITLE.search(plain) and not _is_start(plain)
+        may_have_dates = has_dates or any(map(_may_be_date, cells))
+        if is_other_end and may_have_dates and (is_end or plain.endswith("ende")):
+            yield place, OtherEndColumn(title, cells)
+        elif _PAYMENT_TITLE.search(plain):
+            if any(_is_on(each) is False for each in cells):
+                yield place, PaymentStateColumn(title)
+        elif has_dates and _is_start(plain):
             if _is_on(title) is False:  # As in `blocked from`.
                 yield place, DateColumn(title, cells, is_end=True)
             elif _START_TITLE.search(plain):

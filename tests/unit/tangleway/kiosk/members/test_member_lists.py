@@ -44,6 +44,8 @@ def read(*rows):
         ("Status", "active, no debts", "blocked (not paid)"),
         ("Status", "aktiv (nicht im Vorstand)", "gesperrt - nicht bezahlt"),
         ("Status", "no longer blocked", "no longer active"),
+        ("Payment status", "open", "blocked"),
+        ("Zahlungsstatus", "nicht gesperrt", "gesperrt"),
         ("Access", "yes", "no"),
         ("Access", "granted", "denied"),
         ("Blacklist", "0", "1"),
@@ -85,6 +87,13 @@ def test_blocked_or_expired_badge_does_not_charge(others, heading, valid, blocke
         ("Expiry", "02/04/2027", True, "'02/04/2027' in 'Expiry' can mean two days"),
         ("Daily limit", "5", True, "column 'Daily limit' has no effect"),
         ("Limit (h)", "5", True, "column 'Limit (h)' has no effect"),
+        ("Payment status", "cancelled", True, "'Payment status' may be only about a payment"),
+        ("Payment status", "overdue", True, ""),
+        ("Paid until", "2026-12-31", True, "'2026-12-31' in 'Paid until' has passed, but may not"),
+        ("Bezahlt bis", "31.12.2026", True, "'31.12.2026' in 'Bezahlt bis' has passed"),
+        ("Lease end", "2026-12-31", True, "'2026-12-31' in 'Lease end' has passed"),
+        ("Lease end", "2027-03-15", True, ""),
+        ("Last payment", "2026-12-31", True, ""),
         ("State", "CA", True, ""),
         ("Member since", "2019-04-01", True, ""),
         ("Newsletter", "no", True, ""),
@@ -120,6 +129,15 @@ def test_badge_expires_at_midnight_although_the_file_is_unchanged(tmp_path):
 
     today += dt.timedelta(days=1)
     assert not file.content().with_badge("04AABB02")
+
+
+def test_passed_lease_of_a_blocked_member_is_not_reported():
+    assert read("name;badge;Lease end;status", "Tom;04AABB02;2026-12-31;blocked") == ({}, "")
+
+
+def test_limit_in_rupiah_is_not_taken_for_rappen():
+    found = read_members("name;badge;Limit (Rp)\nTom;04AABB02;500000", Currency("IDR"))
+    assert (found.with_badge("04AABB02").monthly_limit, found.problems) == (500_000 * TOKEN, ())
 
 
 def test_blocked_member_has_no_own_outlet():
