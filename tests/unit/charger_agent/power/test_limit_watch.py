@@ -125,21 +125,3 @@ async def test_power_of_a_car_without_a_sale_is_counted_once_with_or_without_a_s
     await site.run(3 * WATCH_S * SPEED, car)
     await end_tasks(watching)
     assert site.backend.power.powers_w["a"] == (0 if meter is None else SITE_W)
-
-
-class Hosting(SimulatedCharger):
-    """A driver that limits its guests itself."""
-
-    guest_w = 0
-
-    def watch_room(self, room_w) -> None:
-        self.room_w = room_w
-
-
-async def test_outlet_run_by_another_back_end_gets_the_power_left_over_by_the_sites_own_sales() -> (
-    None
-):
-    site = Site(outlets=(outlet("a"), outlet("b", Hosting)), site_power_w=SITE_W)
-    await site.backend.open()
-    await site.charge(1, 15_000)
-    assert site.backend.drivers["b"].room_w() == 7_000

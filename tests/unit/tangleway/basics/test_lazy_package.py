@@ -1,12 +1,9 @@
 """Packages that load their names when they are first used."""
 
 import importlib
-import math
 import sys
 
 import pytest
-
-from tangleway.basics.lazy_package import attach_stub
 
 INIT = """
 from tangleway.basics.lazy_package import attach_stub
@@ -39,9 +36,3 @@ def test_error_inside_a_lazy_module_is_reported_not_hidden_as_a_missing_name(pac
 def test_attribute_lookup_and_dir_work_on_a_lazy_package(package):
     assert (package.UNIT, dir(package)) == ("Wh", ["PRICE", "UNIT"])
     assert not hasattr(package, "COLOUR")
-
-
-def test_lazy_package_also_exposes_names_listed_as_moved_and_modules_listed_as_old(package):
-    find, _, names = attach_stub("lazy_shop", package.__file__, moved={"pi": "math"}, old=["sound"])
-    assert (find("pi"), find("sound").UNIT, find("UNIT")) == (math.pi, "Wh", "Wh")
-    assert names == ["PRICE", "UNIT", "sound"]

@@ -40,6 +40,9 @@ class MemoryClient(MemoryLedger):
 
     policy = None
 
+    def prove(self, key_pair):
+        """This ledger is public."""
+
     async def checkpoint(self):
         return SimpleNamespace(quorum=0)
 

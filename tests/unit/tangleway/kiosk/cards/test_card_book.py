@@ -1,7 +1,7 @@
 """The book of prepaid cards: its sum holds whatever happens, and staff can act on each card."""
 
 import random
-from contextlib import aclosing, suppress
+from contextlib import suppress
 from xml.etree import ElementTree as ET
 
 import msgspec
@@ -156,10 +156,10 @@ async def test_desk_issues_cards_beyond_the_kiosks_funds_only_if_forced(town: To
         town.playing(limit_s=100_000),
         open_shop(town, car_park()),
         town_kiosk(town, "square") as at,
-        aclosing(
-            CardReaders(at.kiosk, LinkedIds(at.cards._journal, clock=town.clock, secret=SECRET))
-        ) as readers,
     ):
+        readers = CardReaders(
+            at.kiosk, LinkedIds(at.cards._journal, clock=town.clock, secret=SECRET)
+        )
 
         async def ask(request) -> DeskAnswer:
             answer = await Desk(at.cards, readers, at.kiosk).answer(msgspec.json.encode(request), 0)
