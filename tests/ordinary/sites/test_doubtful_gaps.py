@@ -78,6 +78,34 @@ def test_car_that_replaces_an_unserved_one_at_once_is_not_billed_if_its_driver_t
     assert played_rightly(plan).visits[first].paid == 0
 
 
+@pytest.mark.parametrize(
+    ("driver", "kind"),
+    slow_after(
+        2,
+        [
+            ("own", "reboot"),
+            ("ocpp16", "site restart"),
+            ("ocpp16", "reboot"),
+            ("keba", "site restart"),
+        ],
+    ),
+)
+def test_car_that_comes_and_leaves_in_an_outage_does_not_pay_for_the_next_if_its_driver_tries(
+    driver, kind
+):
+    first, second = Stay(1, 30, leaves_s=213), Stay(1, 263, plugs_first=True, pays=False)
+    plan = site(driver, first, second, troubles=[Trouble(kind, 1, 45, 188)], for_s=90)
+    assert played_rightly(plan).visits[first].paid == 0
+
+
+@pytest.mark.parametrize("kind", slow_after(1, ["reboot", "site restart"]))
+def test_purchase_that_waits_through_a_short_outage_without_a_try_is_billed(kind):
+    stay = Stay(1, 30)
+    record = played_rightly(site("own", stay, troubles=[Trouble(kind, 1, 45, 188)], for_s=90))
+    assert waived_sales(record) == 0
+    assert record.visits[stay].paid > 0
+
+
 def test_swap_at_a_wallbox_that_counts_as_faulty_for_ignoring_its_limit_is_not_billed():
     first, second = Stay(1, 0, leaves_s=250), Stay(1, 270, plugs_first=True, pays=False)
     troubles = [Trouble("limits ignored", 1, 100, 400)]
