@@ -41,9 +41,7 @@ from tangleway.wallet import (
     statement,
 )
 
-NetworkFolder = Annotated[
-    Path, Argument(metavar="DIR", help="The folder of a network, or one with its invitation.toml.")
-]
+NetworkFolder = Annotated[Path, Argument(metavar="DIR", help="The folder of a network.")]
 AccountText = Annotated[
     str, Argument(metavar="ADDRESS", help="The account's address, or the name of its holder.")
 ]

@@ -142,7 +142,7 @@ async def test_buyer_asks_again_until_a_site_that_ignores_its_outlet_choice_offe
 ) -> None:
     """It ignores the field, and offers its strongest free outlet: each call gets another one."""
     everywhere = lambda _self, _buyer, _place, outlets: (list(outlets),)  # noqa: E731
-    monkeypatch.setattr(PlaceAccess, "choices", everywhere)
+    monkeypatch.setattr(PlaceAccess, "choose_or_refuse", everywhere)
     async with mill.buyer(mill.card()) as anna:
         for place in ("2", "1"):
             offer = await anna.ask(PurchaseOrder(seller=mill.name, place=place, energy_wh=200))

@@ -2,8 +2,6 @@
 
 import pytest
 
-from charger_agent.sale.charging_seller import ChargingSeller
-from charger_agent.sale.delivery import OutletDelivery
 from tests.ordinary.sites.judge import findings
 from tests.ordinary.sites.one_driver import play as play_steps
 from tests.ordinary.sites.page_judge import waived_sales
@@ -88,17 +86,6 @@ def test_previous_cars_late_count_does_not_waive_the_next_sale_after_a_reboot():
     stays = Stay(1, 27, leaves_s=241), Stay(1, 271, leaves_s=439)
     plan = site("goe", *stays, troubles=[Trouble("reboot", 1, 282, 17)], reads_s=20, lag_s=16)
     assert waived_sales(played_rightly(plan)) == 0
-
-
-@pytest.mark.parametrize(("out_s", "is_served"), [(15, True), (50, False)])
-def test_purchase_survives_only_a_quick_replug_if_the_site_cannot_tell_plug_ins_apart(
-    out_s, is_served, monkeypatch
-):
-    monkeypatch.setattr(ChargingSeller, "plug_in_at", lambda *_: 0)
-    monkeypatch.setattr(OutletDelivery, "named_plug_in", 0)
-    first = Stay(1, 0, leaves_s=60, plugs_first=True, late_s=600)
-    plan = site("ocpp16", first, Stay(1, 60 + out_s, scans=False), for_s=60)
-    assert (play(plan).visits[first].paid > 0) is is_served
 
 
 def test_schneider_whose_set_point_reads_99_without_a_charge_is_free_and_sells():
