@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager, suppress
 from msgspec.structs import replace
 
 from ledger_core import InputError, RefusedError, UnavailableError
-from ledger_core.units import US_PER_DAY
+from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.basics.platforms import HANGUP_SIGNALS
 from tangleway.basics.python_versions import time_limit
 from tangleway.basics.terminal_lines import remark
@@ -137,6 +137,10 @@ class Checkout(PurchaseLoop):
             await show(purchase, service)
             result = await purchase.result()
         self._needs_proof = self._needs_proof and not visit.energy_wh
+        if service is Service.PARK and len(visit.agreements) > 1:
+            # The payment covers the whole stay: each agreement's fee is for the time before it.
+            parked_s = int(visit.span_us * self._buyer.runtime.clock.speed / US_PER_S)
+            result = replace(result, time_s=max(result.time_s, parked_s))
         return result
 
     async def _confirm_car(self, offer: PricedOffer, visit: Visit) -> PricedOffer:

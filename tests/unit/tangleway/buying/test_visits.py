@@ -24,6 +24,7 @@ from tangleway.runtime import BuyerSession
 from tangleway.runtime.places.access import PlaceAccess
 from tests.support.dialogues.bought import bought
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
+from tests.support.town.tasks import town_of
 from tests.support.town.town import GRANT, Town
 from tests.support.town.visits import ORDER, CrashError, anna, begin
 
@@ -177,6 +178,24 @@ async def test_buy_command_starts_the_order_afresh_if_the_car_was_unplugged_in_b
         opened = await buy_steps.Checkout(buyer, ORDER, is_sure=True)._open_visit()
         assert opened.energy_wh == (visit.energy_wh if is_same_cable else 0)
         assert visit.energy_wh
+
+
+async def test_buy_command_reports_the_whole_time_of_a_stay_with_two_agreements() -> None:
+    town = await town_of("square")
+    order = PurchaseOrder(seller="square", time_s=7_200)
+    async with town.playing(step_s=0.1), open_shop(town, car_park()), anna(town) as buyer:
+        entered_s = town.clock.story_s()
+        visit, purchase = await begin(buyer, order)
+        await visit.end_booking()
+        await purchase.result()
+        await town.clock.sleep_story(1_800)
+
+        purchase = await buyer.buy(await buyer.ask_for(visit), visit=visit)
+        await purchase.stop("the car leaves")
+        checkout = buy_steps.Checkout(buyer, order, is_sure=True)
+        result = await checkout._follow_to_end(purchase, visit)
+        assert 1_800 < result.time_s <= town.clock.story_s() - entered_s
+    assert result.paid == GRANT - town.balance("anna")
 
 
 async def test_rest_of_an_order_is_not_bought_after_the_buyer_stopped_it(town: Town) -> None:
