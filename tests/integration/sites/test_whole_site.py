@@ -248,7 +248,7 @@ def test_site_of_an_earlier_release_works_before_and_after_migrating_to_site_run
             shop.charge(shop.ask("tangleway kiosk card kiosk.toml 20 --group club")["code"])
         )
         export = "tangleway sessions export --data charger.toml"
-        wait_for(lambda: shop.do(export).rstrip().endswith(",2"), "the second receipt")
+        wait_for(lambda: shop.do(export).rstrip().endswith(",2,prepaid card"), "the second receipt")
         before = shop.do(export)
         book = shop.ask("tangleway kiosk cards kiosk.toml")
     assert "VAT 19 %" in before

@@ -124,7 +124,7 @@ def test_car_pays_three_sellers_and_each_owners_status_shows_only_their_own(town
     west_to_east = sorted(sellers_in(street).values(), key=lambda each: each["position_m"])
     assert [each["name"] for each in west_to_east] == ["mill", "bridge", "harbour"]
     assert town.facts("wallet show --key-file bridge/toll.key")["balance"] == 250_000
-    assert town.facts("ledger supply harbour")["circulating"] == 20_000_000
+    assert town.facts("ledger supply street")["circulating"] == 20_000_000
 
     town.stop("harbour", number=signal.SIGKILL)
     assert sellers_in(town.facts("status mill")).keys() == {"mill"}
