@@ -119,7 +119,8 @@ async def test_corrected_settings_and_staff_commands_undo_only_what_each_alert_n
             await site.start()
 
             assert "3.00" in await holiday_prices(site, holiday)
-            assert await site.until(lambda: "damaged cable" in "".join(posts))
+            assert await site.until(lambda: "closed" in "".join(posts))
+            assert "damaged cable" not in "".join(posts)
             assert await harms_so_far(site) == []
 
             await reopen_outlet(site)

@@ -69,7 +69,8 @@ def check_documents(owner, services):
 def check_alerts(owner, notifications):
     wait_for(lambda: owner.attempt("status --check").returncode == 0, "a healthy site")
     owner.do("gate close --reason flood")
-    wait_for(lambda: any("(flood)" in each for each in notifications), "the alert on the phone")
+    wait_for(lambda: "closed by staff" in "".join(notifications), "the alert on the phone")
+    assert "flood" not in "".join(notifications)
     status = owner.attempt("status --check")
     assert status.returncode == 6
     assert "gate resume" in status.stdout

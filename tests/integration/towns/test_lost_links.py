@@ -112,11 +112,12 @@ def test_charge_parked_car_toll_gate_and_validator_recover_from_a_forgetful_tunn
         for name in ("anna", "ben", "cleo"):
             town.type(f"ledger card street 200 -o {name}.toml --name {name}")
 
+        # The parked car comes first: only a buyer whose first voucher has arrived may fall silent.
+        parked, park_log = stack.enter_context(buying("square --time 1h", "ben.toml"))
+        wait_for(lambda: progress_lines(park_log), "the parked car")
         mill.do("site plug 2")
         charge, log = stack.enter_context(buying("mill --outlet 2 --energy 9kWh", "anna.toml"))
-        parked, park_log = stack.enter_context(buying("square --time 1h", "ben.toml"))
         mill.until_charged("2")
-        wait_for(lambda: progress_lines(park_log), "the parked car")
         assert tunnels[0].connections >= 4, "validator and sellers reach the node through it"
 
         for tunnel in tunnels:
