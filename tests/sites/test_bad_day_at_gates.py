@@ -57,7 +57,7 @@ def test_each_emulated_car_pays_and_a_free_class_crosses_without_the_node(tmp_pa
         assert "free crossings, motorcycle: 1" in owner.do("site report")
         assert "Vehicle class car" in owner.do("receipt show 1")
         head, row = owner.do("sessions export").splitlines()
-        assert (head.split(",")[-1], row.split(",")[-1]) == ("class", "car")
+        assert (head.split(",")[-2], row.split(",")[-2]) == ("class", "car")
         assert "0.50" in owner.do("site refund 1 --amount 0.50 --reason test")
 
 

@@ -199,7 +199,20 @@ async def test_full_car_pays_the_idle_fee_while_its_capacity_goes_to_another_car
     full, other = await site.driver(1, kw=22), await site.driver(2, kw=22)
     await full.start()
     await other.start()
+    await full.draw(1, 4 * MINUTE)  # Only a car whose power has tapered off is known to be full.
     await full.draw(0, 12 * MINUTE)
-    assert full.outlet.limit_w == 0
     full.unplug()
     await full.check_price(full.got_wh / 1000 * full.price + 1.2, tolerance=0.1)
+
+
+@in_16
+async def test_car_that_stops_abruptly_pays_no_idle_fee_while_its_capacity_is_lent(site):
+    """It may only have paused. It is offered power for its first three minutes."""
+    await site.charger(outlets=2, site_kw=22, blocking_fee=6)
+    resting, other = await site.driver(1, kw=22), await site.driver(2, kw=22)
+    await resting.start()
+    await other.start()
+    await resting.draw(0, 12 * MINUTE)
+    assert resting.outlet.limit_w == 0
+    resting.unplug()
+    await resting.check_price(resting.got_wh / 1000 * resting.price + 0.3, tolerance=0.1)
