@@ -30,7 +30,12 @@ def test_dashboard_matches_the_cli_output_and_its_keys_help_drivers(tmp_path, mo
             async with app.run_test(size=(80, 24)) as pilot:
                 await compare(pilot, shown, earned=earned)
                 alerts = app.viewer.shown.shown_alerts
-                await until(lambda: sorted((it.subject, it.about) for it in alerts()) == troubles)
+                await until(
+                    lambda: (
+                        sorted((it.subject, it.about) for it in alerts() if not it.is_warning)
+                        == troubles
+                    )
+                )
                 assert not any(each.has_stopped for each in app.viewer.shown.reports.values())
                 await help_drivers(pilot)
 
@@ -39,7 +44,10 @@ def test_dashboard_matches_the_cli_output_and_its_keys_help_drivers(tmp_path, mo
         wait_for(lambda: passes(owner, "exit"), "the waiting car's exit")
         after = owner.ask("gate show --seller parking")
         assert len(after["inside"]) == CARS - 2
-        assert "to_check" not in after
+        # No camera has shown which cars staff have let out, and one car is still inside.
+        assert {each["text"].partition(":")[0] for each in after["to_check"]} == {
+            "staff have let a car out"
+        }
         assert [each["credited"] for each in owner.ask("gate show --seller toll")["paid"]] == [
             2_500_000
         ]
@@ -67,7 +75,7 @@ async def compare(pilot, shown, *, earned):
 
 async def help_drivers(pilot):
     app = pilot.app
-    await pilot.press("0", "down", "down", "down", "l")
+    await pilot.press("0", *["down"] * 4, "l")  # Past the barriers and the line to check.
     await sees(app, "Open the exit for the car of")
     await confirm(pilot)
     await sees(app, f"{CARS - 1} cars inside")
