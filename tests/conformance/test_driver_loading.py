@@ -8,6 +8,7 @@ import pytest
 
 import charger_agent.drivers.simulated
 import parking_agent.drivers.simulated
+from tangleway.runtime import UnknownDriverError
 
 
 @pytest.fixture(
@@ -55,5 +56,5 @@ def test_invalid_driver_name_raises_an_error_with_the_reason_and_the_choices(
     agent: Any, name: str, reason: str
 ) -> None:
     package, _ = agent
-    with pytest.raises(package.UnknownDriverError, match=f"{reason}.*choose one of .*simulated"):
+    with pytest.raises(UnknownDriverError, match=f"{reason}.*choose one of .*simulated"):
         package.load_driver(name)

@@ -82,7 +82,7 @@ def show_rates(totals, found):
         f"{totals['brief overloads']}, together {totals['brief overloads s']:.0f} s",
     )
     say(
-        f"given away after doubtful gaps, all to cars that had stayed: {totals['given']:.2f} €,",
+        f"given away after doubtful gaps and for agents' trials: {totals['given']:.2f} €,",
         f"beside a revenue of {totals['revenue']:.2f} €; idle fees: {totals['idle fees']:.2f} €",
     )
     always = ("overload", "wrong bill", "wrong account", "unfair fee", "short minimum charge")

@@ -65,6 +65,8 @@ class Outcome:
     """The part of that which is on the car's bills, and which the site has given away."""
     given: float = 0
     """The price of that, with the idle fee of its time."""
+    waived_trials: int = 0
+    """How often the site has waived an agent's trial of this car's cable."""
     is_open: bool = False
     """Whether a sale has not ended, ten minutes after the last car has left."""
     is_refused: bool = False
@@ -204,7 +206,8 @@ class Garage:
                 if is_there and stay.comes - 0.05 <= began <= stay.leaves:
                     outcome.paid += (entry.paid - sale.credited) / TOKEN
                     outcome.billed_kwh += entry.quantity / 1000
-                    if sale.gap is not None:
+                    outcome.waived_trials += sale.is_trial_waived
+                    if sale.gap is not None or sale.is_trial_waived:
                         outcome.given += (sale.bill.total - entry.paid + sale.credited) / TOKEN
                     outcome.billed_idle_h += sale.bill.usage.idle_s / 3600
                     outcome.is_open |= not entry.ended
