@@ -24,6 +24,7 @@ from tangleway.buying import CardBuyer
 from tangleway.kiosk import desk_socket, run_kiosk
 from tangleway.kiosk.members.charge_table import MemberCharges
 from tangleway.negotiation import DialogueState
+from tangleway.negotiation.exposure import running_cost
 from tangleway.runtime import AgentSettings, BuyerSessions, EarlyPorts, SqlJournal, end_tasks
 from tangleway.runtime.ledger.proofs import ReceiptFolder
 from tangleway.settings import load
@@ -206,8 +207,11 @@ class Garage:
                 if is_there and stay.comes - 0.05 <= began <= stay.leaves:
                     outcome.paid += (entry.paid - sale.credited) / TOKEN
                     outcome.billed_kwh += entry.quantity / 1000
-                    outcome.waived_trials += sale.is_trial_waived
-                    if sale.gap is not None or sale.is_trial_waived:
+                    if sale.is_trial_waived:  # Its bill is mostly an advance.
+                        outcome.waived_trials += 1
+                        price = running_cost(sale.terms, sale.bill)
+                        outcome.given += (price - entry.paid + sale.credited) / TOKEN
+                    elif sale.gap is not None:
                         outcome.given += (sale.bill.total - entry.paid + sale.credited) / TOKEN
                     outcome.billed_idle_h += sale.bill.usage.idle_s / 3600
                     outcome.is_open |= not entry.ended
