@@ -4,6 +4,7 @@ import asyncio
 import socket
 from contextlib import ExitStack, suppress
 from itertools import cycle
+from types import SimpleNamespace
 
 import zmq
 
@@ -11,8 +12,16 @@ from ledger_core import Verdict, hold, release, transfer
 from tangleway.basics import limits
 from tangleway.basics.connections import ZmqConnectionLimit, allow_many_files
 from tangleway.node.errors import RequestRefusedError
-from tangleway.node.protocol import bind, client_socket, connect, server_socket
-from tangleway.node.server import AdmissionQueue, period_stakes, queries, server, stakes
+from tangleway.node.protocol import (
+    Keyring,
+    ProveKeys,
+    bind,
+    client_socket,
+    connect,
+    key_proof,
+    server_socket,
+)
+from tangleway.node.server import AdmissionQueue, keyrings, period_stakes, queries, server, stakes
 from tests.limits.repeating import key, repeated
 from tests.support.node.metered_node import DAY_US, EVE, held, metered
 from tests.support.node.slow_answers import asking
@@ -331,3 +340,24 @@ async def test_nearly_full_disk_limits_poor_accounts_but_still_accepts_funded_pa
         assert await pay_eve(key(0), sequence) is Verdict.BUSY
         endpoint.is_disk_nearly_full = False
         assert await pay_eve(key(0), sequence) is Verdict.ACCEPTED
+
+
+@repeated(limits.PROVED_KEYS, short=200)
+def test_flood_of_keyrings_is_capped_and_an_honest_client_can_prove_its_key(
+    flood, monkeypatch
+) -> None:
+    most = 10 * (keyrings.KEYRING_COST + 1)
+    monkeypatch.setattr(keyrings, "PROVED_KEYS", SimpleNamespace(most=most))
+    rings = keyrings.Keyrings(lambda _: False)
+
+    def prove(sender, name):
+        proofs = ((BEN.public_key, key_proof(BEN, connection=sender)),)
+        return rings.add(sender, ProveKeys(request=1, id=name, start=0, proofs=proofs))
+
+    names = [(b"%d" % owner, b"%d" % number) for number, owner in enumerate(flood.owners())]
+    for sender, name in names:
+        prove(sender, name)
+    assert sum(len(rings.proved(sender, Keyring(name, 1)).keys) for sender, name in names) == 10
+
+    assert prove(b"car", b"own") == 1
+    assert rings.proved(b"car", Keyring(b"own", 1)).keys == {BEN.public_key}
