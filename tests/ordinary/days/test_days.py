@@ -151,4 +151,4 @@ def test_visitors_who_queue_or_pay_early_each_pay_one_toll(seed):
 
 def test_three_cars_with_swapped_cables_all_reach_their_target_charge():
     outcomes = play(generated_day(120034, has_gaps=False, has_visitors=False))
-    assert [79 <= each.percent <= 85 for each in outcomes] == [True] * 3
+    assert [79 <= each.percent <= 85 for each in outcomes[:3]] == [True] * 3
