@@ -71,12 +71,20 @@ def running(*command):
 
 
 @contextmanager
-def selling(verb, file):
+def selling(verb, file, *, is_public=False):
     """Run a seller with its own ledger at free ports, and write `card.toml` for that ledger."""
     ports = defaultdict(free_port)
     text = re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda old: str(ports[old[0]]), file.read_text())
     file.write_text(text)
-    with running(COMMAND, verb, file.name, "--with-ledger", "--data", "data") as seller:
+    command = (COMMAND, verb, file.name, "--with-ledger", "--data", "data")
+    if is_public:
+        with running(*command) as seller:  # Its first start writes the node's settings.
+            assert any('"ready"' in line for line in seller.stdout)
+            seller.terminate()
+            seller.wait(RUN_S)
+        node = Path("data/node.toml")
+        node.write_text("public = true\n" + re.sub(r"(?m)^public = .*\n", "", node.read_text()))
+    with running(*command) as seller:
         assert any('"ready"' in line for line in seller.stdout)
         assert run_here("ledger", "card", "data", "100", "-o", "card.toml").returncode == 0
         yield
@@ -121,10 +129,10 @@ def test_driver_of_the_last_releases_example_passes_the_conformance_suite(driver
     assert re.search(r"\d\d passed", done.stdout)
 
 
-def test_javascript_car_of_the_last_release_pays_a_charge(tmp_path):
+def test_javascript_car_of_the_last_release_pays_a_charge_on_a_public_ledger(tmp_path):
     node, package = foreign_package("zeromq")
     (copy_example("javascript_car", tmp_path) / "node_modules").symlink_to(package.parent)
-    with selling("charger", tmp_path / "charger.toml"):
+    with selling("charger", tmp_path / "charger.toml", is_public=True):
         command = [node, "buy.mjs", "card.toml", "site", "--wh", "10"]
         said = subprocess.check_output(command, text=True, timeout=RUN_S)
         assert "paid 0.03 tokens for 10 Wh" in said
