@@ -91,12 +91,10 @@ DISPUTE_OPEN = AlertKind(
     cause="a visitor's bank disputes {amount} of the payment {payment}",
     remedy="answer or accept the dispute in Stripe's dashboard, before its deadline",
     meaning="In a dispute, the bank has taken the sum, and Stripe a fee; a lost one is booked by"
-    " itself. In an inquiry, the bank has taken nothing yet. The alert ends within an hour of your"
-    " answer.",
-    steps="End an inquiry about a small sum with `tangleway site refund RECEIPT`, which avoids the"
-    " fee. Do not refund a dispute: answer or accept it in Stripe's dashboard. An answer can cost a"
-    " second fee, so accept a small one. Your evidence is the receipt, which"
-    " `tangleway kiosk export` names beside the payment's id.",
+    " itself. An inquiry has cost nothing yet.",
+    steps="End a small inquiry with `tangleway site refund RECEIPT`. Never refund a dispute: answer"
+    " or accept it at Stripe. An answer can cost a second fee. `tangleway kiosk export` names the"
+    " receipt.",
 )
 INQUIRY_OPEN = DISPUTE_OPEN.worded(
     "a visitor's bank has an inquiry about {amount} of the payment {payment}",
