@@ -88,7 +88,7 @@ def test_a_missing_or_huge_logo_is_reported_at_the_start(tmp_path: Path) -> None
     with pytest.raises(InputError, match="correct the key logo"):
         PageLayout(settings)
     Path(settings.logo).write_bytes(bytes(LOGO_SIZE_MAX + 1))
-    with pytest.raises(InputError, match="too large"):
+    with pytest.raises(InputError, match="larger than the limit"):
         PageLayout(settings)
 
 

@@ -137,7 +137,7 @@ async def test_refused_payment_reports_the_verdict_and_moves_no_money(pair: Pair
     transfer = await pair.sign_transfer(amount=GRANT + 1)
     outcome = await pair.sells.collect(transfer.tobytes())
     assert outcome.position is None
-    assert outcome.refusal == "the ledger refused the payment: INSUFFICIENT_FUNDS"
+    assert str(outcome.refusal) == "the ledger refused the payment: INSUFFICIENT_FUNDS"
     assert pair.town.balance("mill") == GRANT
 
 
