@@ -126,4 +126,6 @@ async def test_corrected_settings_and_staff_commands_undo_only_what_each_alert_n
             await reopen_outlet(site)
             await end_fire_drill_beside_damaged_toll_gate(site)
             await correct_members_row(site)
+            # Until the drill's last pulse has ended, the parked car could leave without paying.
+            assert await site.until(lambda: not site.lanes["exit"]._is_open)
             assert await harms(site) == []
