@@ -18,7 +18,7 @@ from pathlib import Path
 from ledger_core import DamagedError, InputError, RefusedError, UnavailableError
 from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import remark
-from tangleway.basics.whole_files import write_whole
+from tangleway.basics.whole_files import settle_folder, write_whole
 from tangleway.dashboard import state_folder
 from tangleway.node import read_policy
 from tangleway.node.exports import restore as restore_ledger
@@ -46,7 +46,7 @@ from tangleway.operations.machines.machine import is_machine
 from tangleway.operations.machines.restoring import has_database, rebuilding_steps
 from tangleway.operations.networks.accepting import NODE_RISK, VALIDATOR_RISK, accept_validator_data
 from tangleway.operations.networks.operators import node_folder
-from tangleway.runtime import SystemClock
+from tangleway.runtime import SystemClock, mark_restored
 from tangleway.runtime.accounts import BOOK_FILE, ReceiptBook, noted_books
 from tangleway.runtime.ledger import HiddenError
 from tangleway.settings import SettingsError, read_table
@@ -172,7 +172,7 @@ class BackupRestore:
                         _set_aside(Path(f"{target}{ending}"))
                     if self._has_no_book_yet(item):
                         self._begin_series(ReceiptBook(target.with_name(RECEIPTS)))
-                    copy_file(copy, target)
+                    self._restore_with_mark(copy, target)
                 case _ if target.suffix == ".toml":
                     self._restore_settings(copy, target)
                 case _:
@@ -189,6 +189,18 @@ class BackupRestore:
             remark(
                 "tangleway: --accept-copy has changed nothing, because no validator was restored"
             )
+
+    def _restore_with_mark(self, copy: Path, target: Path) -> None:
+        """Restore a SQLite file. It appears only together with the mark that it is old."""
+        draft = target.with_name(f".{target.name}.restoring")
+        Path(f"{draft}-journal").unlink(missing_ok=True)  # left by a crash
+        copy_file(copy, draft)
+        now_us = SystemClock().now_us()
+        mark_restored(draft, backup_at_us=self._manifest.made_at_us, restored_at_us=now_us)
+        changed_ns = copy.stat().st_mtime_ns
+        os.utime(draft, ns=(changed_ns, changed_ns))
+        draft.replace(target)
+        settle_folder(target.parent)
 
     def _restore_book(self, copy: Path, target: Path) -> None:
         """Restore the book of a folder. It appears only together with its new series."""
