@@ -5,26 +5,22 @@ if the remedy that is named there has worked. Everything else that a check finds
 a paid car has stayed without power, the play is empty, whatever the cause.
 """
 
-from itertools import pairwise
 from typing import NamedTuple
 
 from tests.ordinary.sites.energy_judge import energy_faults, interruption_faults
+from tests.ordinary.sites.overload_judge import OF_LIMITS, has_overloaded_twice, overloads
 from tests.ordinary.sites.page_judge import is_beyond_cap, may_end, page_faults
 from tests.ordinary.sites.plan import PRICE
 from tests.ordinary.sites.rows_judge import is_stuck, row_faults
 from tests.ordinary.sites.swaps import OUTAGES, accepted_swap
 from tests.ordinary.sites.trouble_judge import FAIR, starved_cars
 
-OVERLOAD_S = 120
-"""Guarantee 5. The age of a meter's values is added."""
 STARTED_WH = 20
 ROUNDING = 0.02
 """[€]"""
 
 USUAL_FORM = ("TxProfile", 7, "Absolute")
 """One level below the emulator's highest, as the manual says."""
-
-OF_LIMITS = ("limits refused", "limits ignored")
 
 EMPTY = {"no power", "pays again", "plugs in again", "needs its whole rating"}
 """The causes that mean a paid car without power."""
@@ -69,35 +65,9 @@ def _got_wh(record, stay):
     return record.traces[stay.outlet].between_wh(visit.plugged_s, visit.unplugged_s)
 
 
-def _amperes(plan, record, at_s):
-    return [round(each.power_w(at_s) / plan.ampere_w, 1) for each in record.traces.values()]
-
-
-def _is_overload(plan, amperes):
-    return sum(amperes) > 1.02 * plan.site_a + 0.6 * sum(map(bool, amperes))
-
-
 def _overloads(plan, record):
-    """An overload ends in time. The clock stops while the site cannot see it, or cannot act."""
-    can_stop = {"node down", *(OF_LIMITS if plan.is_ocpp else ())}
-    helpless = [each for each in plan.troubles if each.kind not in can_stop]
-    helpless = [each for each in helpless if each.outlet != plan.sleeper]
-    allowed_s = OVERLOAD_S + max(map(plan.age_s, plan.devices))
-    allowed_s += (
-        plan.sample_s * any(each.kind in OF_LIMITS for each in plan.troubles) * plan.is_ocpp
-    )
-
-    times_s = {at_s for each in record.traces.values() for at_s in each.changes_s}
-    times_s |= {at_s for each in helpless for at_s in (each.at_s, each.ends_s)}
-    over_s = 0
-    for from_s, to_s in pairwise(sorted(times_s | {_judged_s(plan)})):
-        if not _is_overload(plan, amperes := _amperes(plan, record, from_s)):
-            over_s = 0
-        elif not any(each.at_s <= from_s < each.ends_s for each in helpless):
-            over_s += to_s - from_s
-        if over_s > allowed_s:
-            yield Failure("overload", 0, f"{amperes} A of {plan.site_a} at {from_s:.0f} s")
-            return
+    for is_accepted, detail in overloads(plan, record):
+        yield (Accepted if is_accepted else Failure)("overload", 0, detail)
 
 
 # Guarantee 8.
@@ -131,7 +101,7 @@ def _starved_cars(plan, record):
             yield Accepted("pays again", stay.outlet, told)
         elif visit.was_replugged and gets_power and is_stuck(plan, record, stay.outlet, at_s):
             yield Accepted("plugs in again", stay.outlet, told)
-        elif _has_overloaded(plan, record, stay.outlet) and rows[stay.outlet].alert:
+        elif has_overloaded_twice(plan, record, stay.outlet) and rows[stay.outlet].alert:
             yield Accepted("needs its whole rating", stay.outlet, told)
         else:
             cause = "low power" if mean_a >= 1 else "no power"
@@ -141,19 +111,10 @@ def _starved_cars(plan, record):
 def _starved_in_troubles(plan, record):
     def is_excused(outlet, at_s):
         shown_s = min(each for each in record.shown if each >= at_s)
-        return is_stuck(plan, record, outlet, shown_s) or _has_overloaded(plan, record, outlet)
+        return is_stuck(plan, record, outlet, shown_s) or has_overloaded_twice(plan, record, outlet)
 
     for each in starved_cars(plan, record, is_excused=is_excused):
         yield Failure(*each)
-
-
-def _has_overloaded(plan, record, outlet):
-    """Return whether the site was overloaded while an outlet ignored its limits."""
-    return any(
-        record.traces[outlet].power_w(at_s) and _is_overload(plan, _amperes(plan, record, at_s))
-        for each in plan.troubles_at(outlet, "limits ignored")
-        for at_s in range(each.at_s, each.ends_s)
-    )
 
 
 def _unsold_outlets(plan, record):
@@ -208,7 +169,7 @@ def _alerts(plan, record):
         if is_stuck(plan, record, outlet, _judged_s(plan)):
             continue
         if row.alert and not (
-            plan.has(outlet, "no limits") or _has_overloaded(plan, record, outlet)
+            plan.has(outlet, "no limits") or has_overloaded_twice(plan, record, outlet)
         ):
             yield Failure("alert", outlet, row.alert)
     unlimited = {f"CP{plan.station_of(it)}" for it in plan.devices if plan.has(it, "no limits")}

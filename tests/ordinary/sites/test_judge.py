@@ -88,12 +88,39 @@ def test_checker_detects_injected_errors_in_bills_power_alerts_and_messages(plan
         (110, "node down", []),
         (140, "node down", ["overload"]),
         (140, "limits ignored", ["overload"]),
-        (140, "link down", []),
+        (140, "link down", ["overload"]),
+        (140, "reboot", ["overload"]),
+        (140, "frozen meter", ["overload"]),
     ],
 )
-def test_checker_reports_a_lasting_overload_unless_the_station_is_unreachable(seconds, kind, found):
+def test_checker_reports_a_lasting_overload_whatever_the_trouble(seconds, kind, found):
     record = observed(((0, 13), (seconds, 10)))
     assert causes(record, Trouble(kind, 1, 0, 100)) == found
+
+
+@pytest.mark.parametrize(("seconds", "found"), [(10, []), (60, ["overload"])])
+def test_checker_gives_no_two_minutes_to_a_station_that_lost_its_limit_in_a_power_cut(
+    seconds, found
+):
+    record = observed(((0, 10), (50, 0), (80, 16), (80 + seconds, 10)))
+    troubles = Trouble("reboot", 1, 50, 30), Trouble("link down", 1, 50, 30 + seconds)
+    assert causes(record, *troubles) == found
+
+
+def test_checker_accepts_an_overload_by_a_station_with_a_frozen_meter_that_ignores_its_limits():
+    troubles = [Trouble(kind, 1, 0, 100) for kind in ("frozen meter", "limits ignored")]
+    found = findings(replace(PLAN, troubles=troubles), observed(((0, 13), (140, 10))))
+    assert (outcome(found), found[0].cause) == ("accepted", "overload")
+
+
+@pytest.mark.parametrize(
+    ("retry", "cause"), [((), "no power"), (((400, 25), (500, 0)), "needs its whole rating")]
+)
+def test_checker_accepts_an_hour_without_power_only_after_a_second_overload(retry, cause):
+    record = observed(((0, 16), (100, 0), *retry))
+    record.shown[1_200][1] = Row(0, alert="its charge was stopped")
+    plan = replace(PLAN, troubles=[Trouble("limits ignored", 1, 0, 600)])
+    assert findings(plan, record)[0].cause == cause
 
 
 def test_checker_reports_unaccounted_energy_even_during_an_outage():

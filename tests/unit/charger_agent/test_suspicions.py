@@ -44,7 +44,8 @@ def test_failed_start_alert_clears_only_when_energy_flows_after_the_retry_delay(
 
 async def test_outlets_retry_delay_after_an_overload_survives_a_restart_until_it_is_cleared(clock):
     before, notes = Suspicions(clock), MemoryNotes()
-    before.record_overload("a", is_proven=True)
+    for _ in range(2):
+        before.record_overload("a")
     before.test_now("a")
     await before.save(notes)
 
@@ -57,10 +58,10 @@ async def test_outlets_retry_delay_after_an_overload_survives_a_restart_until_it
     assert (after.needs_rating("a"), await notes.notes("")) == (False, {})
 
 
-def test_outlet_suspected_of_an_overload_is_retried_after_five_minutes_then_after_an_hour(clock):
+def test_outlet_stopped_for_an_overload_is_retried_after_five_minutes_then_after_an_hour(clock):
     suspicions = Suspicions(clock)
     for wait_s in (300, 3_600):
-        suspicions.record_overload("a", is_proven=False)
+        suspicions.record_overload("a")
         assert suspicions.get("a").retry_at_s == clock.now_s + wait_s
         clock.now_s += wait_s
 

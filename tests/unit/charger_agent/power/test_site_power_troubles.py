@@ -49,7 +49,7 @@ async def test_outlet_over_its_limit_that_starves_another_only_raises_an_alert()
 
 
 @pytest.mark.parametrize(("draws_a", "worst"), [((20, 28), "b"), ((28, 20), "a")])
-async def test_overload_stops_the_outlet_furthest_over_its_limit_and_alerts_for_an_hour(
+async def test_overload_stops_the_outlet_furthest_over_its_limit_and_alerts_until_its_retry(
     draws_a, worst
 ):
     bench = await two_cars()
@@ -63,7 +63,7 @@ async def test_overload_stops_the_outlet_furthest_over_its_limit_and_alerts_for_
     assert [name for name, each in bench.drivers.items() if not each.is_enabled] == [worst]
     assert [each["outlet"] for each in logs] == [worst]
     assert (bench.power.limit_w(worst), bench.power.may_stay_on(worst)) == (0, False)
-    await bench.clock.advance(3_599)
+    await bench.clock.advance(299)
     assert list(bench.power.alerts) == [worst]
     await bench.clock.advance(1)
     assert not bench.power.alerts
