@@ -15,7 +15,7 @@ from ledger_core.units import US_PER_S
 from tangleway.alerts.staff_link import LINK_EXPIRED, KioskPurchase, SeenBadge
 from tangleway.basics.staff_text import staff_text
 from tangleway.basics.visible_text import visible
-from tangleway.negotiation import Cause, DialogueState, State, StopReason
+from tangleway.negotiation import Cause, DialogueEnd, DialogueState, StopReason
 from tangleway.negotiation.messages import ReasonDetail
 
 TAP_BEFORE_CABLE_US = 60 * US_PER_S
@@ -30,8 +30,8 @@ FAILURE_TEXTS = {
     LINK_EXPIRED: "refused: {}",
     "badge_refused": "refused: {}",
     LOW_BALANCE: "not started: the buyer's balance is too low",
-    State.REFUSED: "refused: {}",
-    State.REJECTED: "offer declined: {}",
+    DialogueEnd.REFUSED: "refused: {}",
+    DialogueEnd.REJECTED: "offer declined: {}",
 }
 """The text in an outlet's row, by the code of a failed attempt; `{}` is its recorded reason."""
 
@@ -81,11 +81,11 @@ class OutletOutcomes:
 
 def failure_code(negotiation: DialogueState) -> str:
     """Return why a negotiation ended without a sale; empty if the buyer only wanted a quote."""
-    if negotiation.state is not State.REJECTED:
-        return str(State.REFUSED)
+    if negotiation.end is not DialogueEnd.REJECTED:
+        return str(DialogueEnd.REFUSED)
     if negotiation.cause is Cause.NO_MONEY:
         return LOW_BALANCE
-    return "" if negotiation.detail is ReasonDetail.ONLY_ASKED else str(State.REJECTED)
+    return "" if negotiation.detail is ReasonDetail.ONLY_ASKED else str(DialogueEnd.REJECTED)
 
 
 def ending_text(sale: DialogueState, purchase: KioskPurchase | None) -> str:

@@ -30,13 +30,12 @@ from parking_agent.policy import (
     tariff_from,
 )
 from tangleway.negotiation import (
-    ENDS,
     Cause,
     Cfp,
+    DialogueEnd,
     DialogueState,
     Needs,
     Refusal,
-    State,
     Tariff,
     Terms,
     Usage,
@@ -129,16 +128,16 @@ class StayBilling:
         """
         for dialogue, visit in self._site.sales.visits_of(parked).items():
             memory = visit.memory
-            if memory is None or memory.terms is None or memory.state is not State.CLOSING:
+            if memory is None or memory.terms is None or not memory.awaits_ledger:
                 return False
             if memory.vouched_amount and not visit.is_ledger_slow:
                 return False
-            self.record_paid_time(visit, memory.terms, memory.state)
+            self.record_paid_time(visit, memory.terms, memory.end)
             self._site.start_task(self._site.save_all([parked]))
             self._site.sales.open(dialogue).visit = None
         return True
 
-    def record_paid_time(self, visit: ParkingVisit, terms: Terms, state: State) -> None:
+    def record_paid_time(self, visit: ParkingVisit, terms: Terms, end: DialogueEnd | None) -> None:
         """Record the paid time of a stay after one of its dialogues has ended.
 
         If the stay goes on, it owes for the pauses of that bill: a buyer can cause them at will.
@@ -149,7 +148,7 @@ class StayBilling:
         credited = (*visit.parked.credited, terms.dialogue)
         visit.parked.credited = credited[-NAMES_MAX:]
         visit.parked.billed_in = b""
-        amount = memory.paid if state in ENDS else memory.vouched_amount
+        amount = memory.vouched_amount if end is None else memory.paid
         was_free = memory.bill.usage.stay_s and not memory.bill.total
         if amount or was_free:
             self._record_time_in_accounts(visit.parked, memory)

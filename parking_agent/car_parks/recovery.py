@@ -8,7 +8,7 @@ from parking_agent.car_parks.billing import StayBilling
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.sales import QuotedDebt
 from parking_agent.car_parks.stays import NO_BAY, ParkedCar
-from tangleway.negotiation import DialogueState, Reading, State, Terms
+from tangleway.negotiation import DialogueEnd, DialogueState, Reading, Terms
 from tangleway.runtime import DriverError
 
 
@@ -26,7 +26,7 @@ class SaleRecovery:
         billing: StayBilling,
         *,
         reserve: Callable[[Terms], object],
-        free: Callable[[Terms, State], Awaitable[None]],
+        free: Callable[[Terms, DialogueEnd | None], Awaitable[None]],
     ) -> None:
         self._site = site
         self._billing = billing
@@ -46,7 +46,7 @@ class SaleRecovery:
             parked, memory, memory.terms
         )
         with suppress(DriverError):  # The exit is tried again.
-            await self._free(memory.terms, memory.state)
+            await self._free(memory.terms, memory.end)
 
     def restore(self, memory: DialogueState) -> None:
         """Keep the bay of a dialogue that a restart has interrupted.

@@ -6,7 +6,7 @@ from parking_agent.car_parks.departures import Departures
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.car_parks.stays import LEAVES_FREELY, ParkedCar, may_leave
-from tangleway.negotiation import ENDS, DialogueState, State, Terms, Usage
+from tangleway.negotiation import DialogueEnd, DialogueState, Terms, Usage
 from tangleway.runtime import PlaceState
 
 
@@ -46,7 +46,7 @@ class SaleEnds:
             )
             await self._let_out(visit.parked, memory.dialogue)
 
-    async def free(self, terms: Terms, state: State) -> None:
+    async def free(self, terms: Terms, end: DialogueEnd | None) -> None:
         """Let the car out if it wants to leave and has paid.
 
         It is also let out if the car park itself prevented the payment. A bay is free when its car
@@ -59,19 +59,24 @@ class SaleEnds:
         if (visit := sale.visit) is None:
             await self._cancel_reservation(terms)
             return
-        self._billing.record_paid_time(visit, terms, state)
+        self._billing.record_paid_time(visit, terms, end)
         if visit.is_late_payment:
             await self._site.save(visit.parked)
         else:
-            await self._let_out_or_keep(visit.parked, terms, memory=sale.memory, state=state)
+            await self._let_out_or_keep(visit.parked, terms, memory=sale.memory, end=end)
 
     async def _let_out_or_keep(
-        self, parked: ParkedCar, terms: Terms, *, memory: DialogueState | None, state: State
+        self,
+        parked: ParkedCar,
+        terms: Terms,
+        *,
+        memory: DialogueState | None,
+        end: DialogueEnd | None,
     ) -> None:
         """Decide whether a car may leave, now that one of its dialogues has ended."""
-        stays_inside = state not in ENDS or not _is_leaving(memory)
-        has_paid = not _owes(memory, state) and may_leave(
-            state,
+        stays_inside = end is None or not _is_leaving(memory)
+        has_paid = not _owes(memory, end) and may_leave(
+            end,
             lost_registers=False,
             opens_on_fault=bool(self._barriers.exit_settings.opens_on_fault),
         )
@@ -129,16 +134,16 @@ def _is_leaving(memory: DialogueState | None) -> bool:
     return memory.leaves is None and not memory.final
 
 
-def _owes(memory: DialogueState | None, state: State) -> bool:
+def _owes(memory: DialogueState | None, end: DialogueEnd | None) -> bool:
     """Return whether a car owes money after a dialogue, because less than the bill was paid.
 
     If the car park has not collected reserved money in time, this is its own fault, see
     `may_leave`.
     """
-    if memory is None or state not in LEAVES_FREELY:
+    if memory is None or end not in LEAVES_FREELY:
         return False
     # A hold is also released if the dialogue breaks off before its first bill.
     fee = 0
-    if memory.terms and state is State.RELEASED:
+    if memory.terms and end is DialogueEnd.RELEASED:
         fee = memory.terms.tariff.cost(Usage())
     return memory.paid < max(memory.bill.total, fee)

@@ -30,9 +30,9 @@ from tangleway.negotiation import (
     PAID_LATER as PAID_LATER,
     AnyReason,
     Cause,
+    DialogueEnd,
     ElementKind,
     Explanation,
-    State,
     Tariff,
     Terms,
     Usage,
@@ -59,23 +59,23 @@ class Passback(StrEnum):
     """The car does not pass, and is reported."""
 
 
-LEAVES_FREELY = frozenset({State.SETTLED, State.RELEASED})
-"""Final states after which the exit opens: paid, or nothing due."""
+LEAVES_FREELY = frozenset({DialogueEnd.SETTLED, DialogueEnd.RELEASED})
+"""Ends after which the exit opens: paid, or nothing due."""
 
-FAILED_BY_US = frozenset({State.RECLAIMED})
-"""Final states that are the car park's own fault: it did not collect the money on hold."""
+FAILED_BY_US = frozenset({DialogueEnd.RECLAIMED})
+"""Ends that are the car park's own fault: it did not collect the money on hold."""
 
 
-def may_leave(state: State, *, lost_registers: bool, opens_on_fault: bool) -> bool:
+def may_leave(end: DialogueEnd | None, *, lost_registers: bool, opens_on_fault: bool) -> bool:
     """Return whether a car that is inside may leave.
 
     Args:
-        state: The final state of its dialogue.
+        end: How its dialogue has ended.
         lost_registers: Whether the car park has lost its record of the car's time.
         opens_on_fault: Whether the exit opens if the car park itself is at fault.
     """
-    is_our_fault = lost_registers or state in FAILED_BY_US
-    return state in LEAVES_FREELY or (opens_on_fault and is_our_fault)
+    is_our_fault = lost_registers or end in FAILED_BY_US
+    return end in LEAVES_FREELY or (opens_on_fault and is_our_fault)
 
 
 class AntiPassback:

@@ -26,7 +26,7 @@ from ledger_core import (
 )
 from parking_agent.gates.trust_book import TrustBook, sequence_of
 from parking_agent.gates.uncollected_tolls import REPAID_NOTE, UNCLEAR_NOTE, UncollectedTolls
-from tangleway.negotiation import DialogueState, State, ends_us
+from tangleway.negotiation import DialogueEnd, DialogueState, ends_us
 from tangleway.runtime import JournalNotes, Runtime
 from tangleway.runtime.journal.archive import sales_without_bills
 from tangleway.runtime.ledger import HiddenError, latest_first
@@ -148,7 +148,7 @@ class DebtCheck:
     def _first_unknown_number(self, toll: DialogueState) -> int:
         """Return the lowest sequence number that a lost repayment of a toll can have."""
         sales = (each for each in self._loaded.tolls if each.partner == toll.partner)
-        numbers = [sequence_of(each) + 1 for each in sales if each.state is State.SETTLED]
+        numbers = [sequence_of(each) + 1 for each in sales if each.end is DialogueEnd.SETTLED]
         # Before a toll expires, it becomes a debt only after another payment has used its number.
         if self._runtime.clock.now_us() < ends_us(parse_records(toll.transfer)[0]):
             numbers.append(sequence_of(toll))

@@ -54,15 +54,16 @@ from tangleway.negotiation import (
     Cause,
     Cfp,
     Counter,
+    DialogueEnd,
     DialogueState,
     Element,
     ElementKind,
     Needs,
     Opening,
+    Phase,
     Reading,
     Refusal,
     Service,
-    State,
     StopReason,
     Tariff,
     Terms,
@@ -537,7 +538,7 @@ class TollGateSeller(TollSeller):
     def closed(self, memory: DialogueState) -> None:
         """Record how a toll ended; if its payment failed after the gate opened, the car owes it."""
         self.book.close(memory)
-        if memory.transfer and memory.state in {State.SETTLED, State.UNPAID}:
+        if memory.transfer and memory.end in {DialogueEnd.SETTLED, DialogueEnd.UNPAID}:
             self.ledger_answered()
         self._paying_cars.pop(memory.dialogue, None)
         if memory.jammed:
@@ -549,7 +550,8 @@ class TollGateSeller(TollSeller):
 
     def restore(self, memory: DialogueState) -> None:
         """Record again a car that was at the gate when the agent restarted."""
-        if memory.terms is not None and memory.state in {State.STARTED, State.CLOSING}:
+        is_waiting = memory.phase is Phase.AGREED and memory.is_confirmed and memory.has_arrived
+        if memory.terms is not None and (is_waiting or memory.phase is Phase.CLOSING):
             self._record_arrival(memory)
 
     async def arrived(self, memory: DialogueState) -> None:
@@ -623,10 +625,10 @@ class TollGateSeller(TollSeller):
         """Return an empty reading: nothing is measured during a crossing."""
         return Reading(at_us=self._clock.now_us())
 
-    async def free(self, terms: Terms, state: State) -> None:
+    async def free(self, terms: Terms, end: DialogueEnd | None) -> None:
         """Record a car that could not pay; it is not let through."""
-        if state is not State.SETTLED:
-            self._record_refusal(terms.dialogue, state)
+        if end is not DialogueEnd.SETTLED:
+            self._record_refusal(terms.dialogue, end or DialogueEnd.FAILED)
 
     def _record_refusal(self, dialogue: bytes, reason: str) -> None:
         crossing = self.gate.passage(dialogue)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from ledger_core import RefusedError, format_sum, parse_records
 from ledger_core.units import US_PER_DAY
 from parking_agent.settings import OfflineSettings
-from tangleway.negotiation import DialogueState, Refusal, State
+from tangleway.negotiation import DialogueEnd, DialogueState, Refusal
 from tangleway.negotiation.arrears import arrears_in
 
 KNOWN_DAYS = 30
@@ -168,12 +168,12 @@ class TrustBook:
         terms = memory.terms
         if terms is None or memory.service.on_hold or memory.jammed:
             return
-        if memory.state is State.UNPAID and memory.on_trust:
+        if memory.end is DialogueEnd.UNPAID and memory.on_trust:
             if memory.dialogue not in self._repaid:
                 self._owed.setdefault(terms.buyer, {})[memory.dialogue] = terms.limits.amount_max
                 self._signed[memory.dialogue] = memory.transfer
             self._sequences.pop(terms.buyer, None)  # An expired payment leaves its number unused.
-        elif memory.state is State.SETTLED:
+        elif memory.end is DialogueEnd.SETTLED:
             self._repay(terms.buyer, arrears_in(memory))
 
     def cancel_debt(self, memory: DialogueState) -> None:

@@ -5,7 +5,7 @@ from typing import Self
 
 from parking_agent.gates.trust_book import TrustBook
 from parking_agent.settings import OfflineSettings
-from tangleway.negotiation import DialogueState, State
+from tangleway.negotiation import DialogueEnd, DialogueState
 from tangleway.runtime import Entry, Journal
 
 REPAID_NOTE = "repaid toll/"
@@ -79,7 +79,7 @@ class UncollectedTolls:
             each
             for each in self.tolls
             if each.transfer
-            and (not each.ended or (each.state is State.UNPAID and each.dialogue in listed))
+            and (not each.ended or (each.end is DialogueEnd.UNPAID and each.dialogue in listed))
         ]
 
     def _time_us(self, toll: DialogueState) -> int:

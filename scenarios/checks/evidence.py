@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from ledger_core import Kind
 from scenarios.checks.skipped import SkippedStep
 from scenarios.schema.visits import VisitResult
-from tangleway.negotiation import ENDS, Role, Service, State
+from tangleway.negotiation import DialogueEnd, Role, Service, State
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,7 +83,7 @@ class Side:
     @property
     def ended(self) -> bool:
         """Whether the dialogue has reached a final state."""
-        return self.state in ENDS
+        return self.state.name in DialogueEnd.__members__
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -40,12 +40,13 @@ from tangleway.capacity import CapacityInterval, CapacitySource, ImportCapacity
 from tangleway.negotiation import (
     Command,
     Dialogue,
+    DialogueEnd,
     Envelope,
     Instant,
+    Phase,
     Role,
     SellerDialogue,
     Start,
-    State,
     Submit,
     Terms,
     Voucher,
@@ -177,8 +178,9 @@ def _receive_start_again(
     is_old = envelope.number <= memory.heard and envelope.sender == memory.partner
     # A buyer repeats its start, or the voucher for a first slice that is due before it.
     is_start = isinstance(envelope.body, Start | Voucher)
-    if is_old and is_start and memory.state is State.DELIVERING:
-        memory.state = State.CONFIRMED
+    if is_old and is_start and memory.phase is Phase.OPEN:
+        memory.phase = Phase.AGREED
+        memory.has_arrived = False
         memory.heard = envelope.number - 1
     return receive(self, envelope, now)
 
@@ -224,9 +226,9 @@ def _accept_copy_at_once(self: OldCopyGuard, _may_continue: object) -> bool:
 
 
 def _keep_exit_shut(
-    self: ParkingSeller, free: Callable[..., object], terms: Terms, _state: State
+    self: ParkingSeller, free: Callable[..., object], terms: Terms, _end: DialogueEnd | None
 ) -> object:
-    return free(self, terms, State.CANCELLED)
+    return free(self, terms, DialogueEnd.CANCELLED)
 
 
 def _occupy_nothing(*_: object) -> None:

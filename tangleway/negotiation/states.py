@@ -70,6 +70,44 @@ class Phase(StrEnum):
     """Nothing more can be due."""
 
 
+class DialogueEnd(StrEnum):
+    """How a dialogue has ended."""
+
+    REFUSED = "refused"
+    """The seller made no offer."""
+    REJECTED = "rejected"
+    """The buyer rejected the offer."""
+    EXPIRED = "expired"
+    """No answer arrived in time; no money was at risk."""
+    CANCELLED = "cancelled"
+    """One side withdrew before anything was delivered."""
+    NO_SHOW = "no_show"
+    """The buyer did not come; the place is free again."""
+    FAILED = "failed"
+    """The negotiation or session failed, and nothing was paid."""
+    SETTLED = "settled"
+    """Delivered and paid."""
+    RELEASED = "released"
+    """Ended without a payment. The reserved money was returned to the payer."""
+    RECLAIMED = "reclaimed"
+    """The seller let the hold expire, and the payer reclaimed the money."""
+    UNPAID = "unpaid"
+    """The ledger refused the payment."""
+
+
+USUAL_ENDS: dict[str, DialogueEnd] = {
+    Performative.REFUSE: DialogueEnd.REFUSED,
+    Performative.REJECT: DialogueEnd.REJECTED,
+    Performative.CANCEL: DialogueEnd.CANCELLED,
+    ExternalEvent.DEADLINE: DialogueEnd.EXPIRED,
+    ExternalEvent.UNHELD: DialogueEnd.CANCELLED,
+    ExternalEvent.SETTLED: DialogueEnd.SETTLED,
+    ExternalEvent.RELEASED: DialogueEnd.RELEASED,
+    ExternalEvent.RECLAIMED: DialogueEnd.RECLAIMED,
+    ExternalEvent.UNPAID: DialogueEnd.UNPAID,
+}
+"""The end to which each event usually leads; after any other, the dialogue has failed."""
+
 Happening = tuple[EventKind, Performative | ExternalEvent]
 """An event."""
 

@@ -9,6 +9,7 @@ from ledger_core import Kind, Receipt, parse_records, record_ids
 from tangleway.negotiation import (
     STARTS_SMALL,
     Bill,
+    DialogueEnd,
     DialogueState,
     PaidSession,
     ParkedTime,
@@ -17,7 +18,6 @@ from tangleway.negotiation import (
     Service,
     SessionReceipt,
     SignedValue,
-    State,
     Terms,
     paid_session,
     unseal,
@@ -69,7 +69,7 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
             closed_at_us: Time of the dialogue's last change. [µs since 1970]
             signed: Values signed by the meter itself.
         """
-        is_sale = memory.role is Role.SELLER and memory.state is State.SETTLED
+        is_sale = memory.role is Role.SELLER and memory.end is DialogueEnd.SETTLED
         if not is_sale or memory.terms is None or not memory.agreed_bill.chunks:
             return None
         return cls(

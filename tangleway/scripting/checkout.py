@@ -23,7 +23,7 @@ from tangleway.buying import (
     follow_seller,
 )
 from tangleway.dashboard import state_folder
-from tangleway.negotiation import Ending, Service, State
+from tangleway.negotiation import DialogueEnd, Ending, Service
 from tangleway.negotiation.messages import only_asked
 from tangleway.settings import UNITS, quantity
 from vehicle_agent.real import is_recent_toll
@@ -84,7 +84,7 @@ def _free_crossing(gate: str) -> PurchaseResult:
         service=str(Service.TOLL),
         seller=gate,
         place=gate,
-        state=str(State.REFUSED),
+        state=str(DialogueEnd.REFUSED),
         reason=FREE_CROSSING,
         energy_wh=0,
         time_s=0,

@@ -4,7 +4,7 @@ from unittest import mock
 
 import pytest
 
-from tangleway.negotiation import State
+from tangleway.negotiation import DialogueEnd
 from tangleway.runtime import DriverSilentError
 from tests.charging_outages.buyers import kiosk
 from tests.charging_outages.outlet import SLICE_WH, play
@@ -53,7 +53,7 @@ def test_sale_ending_while_the_station_is_offline_records_the_unbilled_energy(de
         terms, billed_wh = delivery.visit.terms, delivery.visit.meter.delivered_wh
         with pytest.raises(DriverSilentError):
             await seller.end(terms)
-        await seller.free(terms, State.SETTLED)
+        await seller.free(terms, DialogueEnd.SETTLED)
         await outlet.car.crash()
 
         await outlet.reconnect()

@@ -16,7 +16,7 @@ from parking_agent.drivers.plate_cameras import PlateCamera
 from parking_agent.errors import UnknownDriverError
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import CameraSettings
-from tangleway.negotiation import Needs, Service, State, Terms
+from tangleway.negotiation import DialogueEnd, Needs, Service, Terms
 from tangleway.runtime import BrokerSettings, SystemClock
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.parking.loop_gate import LOOP_GATE
@@ -161,10 +161,10 @@ async def test_exit_opens_only_for_the_car_whose_plate_the_camera_read_at_the_en
         way_out.vehicle_comes()
         await frigate.reads("out", "KANN1OO")
         await until(lambda: bool(seller.cars_at_exit), "the plate")
-        await seller.free(ben, State.SETTLED)
+        await seller.free(ben, DialogueEnd.SETTLED)
         assert way_out.pulses == 0
 
-        await seller.free(anna, State.SETTLED)
+        await seller.free(anna, DialogueEnd.SETTLED)
         way_out.vehicle_leaves()
         await until(lambda: len(seller.cars) == 1, "the end of her stay")
         assert (way_out.pulses, seller.cars[0].stay) == (1, ben.dialogue)

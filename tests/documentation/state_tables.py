@@ -7,7 +7,7 @@ from collections import defaultdict
 
 from tangleway.negotiation.errors import IllegalMoveError
 from tangleway.negotiation.messages import Performative
-from tangleway.negotiation.state_names import ENDS, State
+from tangleway.negotiation.state_names import State
 from tangleway.negotiation.states import (
     EventKind,
     ExternalEvent,
@@ -17,6 +17,7 @@ from tangleway.negotiation.states import (
     sees,
     sends,
 )
+from tests.support.dialogues.memories import ENDS
 
 # Abbreviations for the tables below.
 S = State

@@ -7,7 +7,7 @@ import pytest
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
 from parking_agent.passes.barrier import DRIVE_OFF_S
 from parking_agent.passes.lane import NEXT_DRIVER_S
-from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs, State
+from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, DialogueEnd, Needs
 from tangleway.runtime import end_tasks
 from tangleway.runtime.clock import pass_turns
 from tests.parking.real_cars import (
@@ -222,7 +222,7 @@ async def test_hanging_entry_barrier_does_not_leave_a_bay_occupied(
     opening = asyncio.create_task(park.backend.deliver(sale.terms, 0))
     await pass_turns()
     await end_tasks(opening)
-    await park.backend.free(sale.terms, State.RELEASED)
+    await park.backend.free(sale.terms, DialogueEnd.RELEASED)
     assert (park.backend.car_park.occupancy, list(park.backend._stays)) == (0, [])
 
 

@@ -63,6 +63,8 @@ def test_value_stored_by_an_old_release_keeps_all_its_fields_when_reencoded(name
     (kind,) = (kind for beginning, kind in KINDS.items() if name.startswith(beginning))
     form = msgspec.json if value[:1] in b"[{" else msgspec.msgpack
     written = form.decode(form.encode(form.decode(value, type=kind)))
+    if kind is DialogueState:  # The name is translated.
+        written = form.decode((memory := kind.decode(value)).encode()) | {"state": memory.state}
     if kind is progress.Progress:  # These fields are converted into a visit.
         written |= msgspec.to_builtins(form.decode(value, type=released_notes.StepSums))
     assert keeps(form.decode(value), written)

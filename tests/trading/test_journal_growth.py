@@ -22,7 +22,7 @@ from tangleway.negotiation.bill import CHUNKS_MAX
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.journal.session_summary import SessionSummary
 from tangleway.runtime.journal.writer import JournalWriter
-from tests.support.dialogues.memories import memory_of
+from tests.support.dialogues.memories import in_state, memory_of
 from tests.support.town.cars import car
 from tests.support.town.journal_growth import CountingJournal
 from tests.support.town.purchases import begin
@@ -62,7 +62,7 @@ async def test_journal_write_size_per_message_does_not_grow_with_the_bill(
     """The longest bill has ten thousand parts: more than a day of one every ten seconds."""
     town, seller = Town(), key_of("mill")
     memory = memory_of(Service.PARK, Needs())
-    memory.state = State.DELIVERING
+    in_state(memory, State.DELIVERING)
     bill_parts(memory, billed)
     journal = await CountingJournal.open(tmp_path / "journal.db")
     summary = SessionSummary(opened_at_us=1)

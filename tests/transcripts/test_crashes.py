@@ -9,7 +9,6 @@ import msgspec
 import pytest
 
 from tangleway.negotiation import (
-    ENDS,
     WORK_S,
     AskLedger,
     BuyerDialogue,
@@ -53,6 +52,7 @@ from tests.support.dialogues.cast import (
     reading,
     voucher,
 )
+from tests.support.dialogues.memories import ENDS
 from tests.support.dialogues.scenes import (
     BUYERS,
     SELLERS,

@@ -21,6 +21,7 @@ from tangleway.extras.channels.readers import Reader
 from tangleway.negotiation import (
     Cfp,
     Counter,
+    DialogueEnd,
     DialogueState,
     Element,
     ElementKind,
@@ -29,7 +30,6 @@ from tangleway.negotiation import (
     Reading,
     Refusal,
     Service,
-    State,
     StopReason,
     Tariff,
     Terms,
@@ -308,7 +308,7 @@ class DataSeller(BaseSeller):
         self._needs_new_key = True
         return await self.read(terms)
 
-    async def free(self, terms: Terms, state: State) -> None:
+    async def free(self, terms: Terms, end: DialogueEnd | None) -> None:
         """Delete the state of a buyer's subscription.
 
         The buyer's debt still counts as long as it has other subscriptions.

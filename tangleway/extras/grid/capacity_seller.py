@@ -28,6 +28,7 @@ from tangleway.negotiation import (
     Booking,
     Cfp,
     Counter,
+    DialogueEnd,
     DialogueState,
     ElementKind,
     GrantedPower,
@@ -36,7 +37,6 @@ from tangleway.negotiation import (
     Reading,
     Refusal,
     Service,
-    State,
     StopReason,
     Tariff,
     Terms,
@@ -335,7 +335,7 @@ class CapacitySeller(BaseSeller):
         await self.pause(terms)
         return self._reading(self._customers[terms.dialogue], NOTHING)
 
-    async def free(self, terms: Terms, state: State) -> None:
+    async def free(self, terms: Terms, end: DialogueEnd | None) -> None:
         """Delete a booking, but reserve its power until its leases have expired."""
         self.feeder.release(terms.dialogue)
         if customer := self._customers.pop(terms.dialogue, None):

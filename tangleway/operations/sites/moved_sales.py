@@ -3,7 +3,13 @@
 from pathlib import Path
 
 from tangleway.basics.add_ons import load_add_on
-from tangleway.negotiation import DialogueState, Ending, Role, State
+from tangleway.negotiation import (
+    DialogueState,
+    Ending,
+    Performative,
+    Phase,
+    Role,
+)
 from tangleway.operations.folders.site_folder import JOURNAL
 from tangleway.operations.sites.seller_kinds import SELLER_KINDS
 from tangleway.runtime import SqlJournal, SystemClock, is_journal_missing
@@ -28,7 +34,7 @@ async def _end_dialogues(journal: SqlJournal) -> None:
         memory = DialogueState.decode(entry.snapshot)
         if memory.awaits_ledger:  # The old ledger may have paid it, and its balances have moved.
             continue
-        memory.state = State.FAILED
+        memory.enter(Phase.ENDED, by=Performative.FAILURE)
         memory.reason = load_add_on("kiosk", "reasons").Reason.LEDGER_MOVED.value
         memory.cause = None
         if memory.role is Role.BUYER:

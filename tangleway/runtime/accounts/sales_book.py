@@ -15,7 +15,13 @@ import msgspec
 
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
-from tangleway.negotiation import VIA, DamagedMemoryError, DialogueState, State, unearned
+from tangleway.negotiation import (
+    VIA,
+    DamagedMemoryError,
+    DialogueEnd,
+    DialogueState,
+    unearned,
+)
 from tangleway.runtime.accounts.documents import SaleDocument
 from tangleway.runtime.accounts.proved import proved_sales, write_given_back
 from tangleway.runtime.accounts.rules import (
@@ -116,7 +122,7 @@ class SalesBook:
         name = sale.dialogue.hex()
         paid = sale.paid - advance
         has_delivered = sale.service.on_hold and sale.bill.usage.quantity(sale.service) > 0
-        if paid or (has_delivered and not sale.bill.total and sale.state is not State.UNPAID):
+        if paid or (has_delivered and not sale.bill.total and sale.end is not DialogueEnd.UNPAID):
             self._sales[name] = _Sum(_rounded(paid), now_us, sale.terms.bay if sale.terms else "")
         if sale.credited > advance:  # A toll whose gate has not opened.
             self._add_refund(name, paid, PaidRefund(at_us=now_us, amount=sale.credited - advance))

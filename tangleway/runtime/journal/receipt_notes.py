@@ -5,9 +5,9 @@ from enum import StrEnum
 import msgspec
 
 from tangleway.negotiation import (
+    DialogueEnd,
     DialogueState,
     SignedValue,
-    State,
 )
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 
@@ -15,8 +15,8 @@ SIGNED_NOTE = "signed/"
 """Prefix of the journal key for a session's signed meter values. The dialogue's id follows it. The
 entry is deleted when the receipt is saved or unavailable."""
 
-PROVEN_ENDS = frozenset({State.SETTLED, State.RELEASED, State.RECLAIMED})
-"""Final states of a dialogue that a transaction on the ledger has caused."""
+PROVEN_ENDS = frozenset({DialogueEnd.SETTLED, DialogueEnd.RELEASED, DialogueEnd.RECLAIMED})
+"""The ends of a dialogue that a transaction on the ledger has caused."""
 
 
 class ReceiptState(StrEnum):
@@ -61,7 +61,7 @@ def receipt_notes(memory: DialogueState, *, is_final: bool, reason: str) -> dict
         is_final: Whether its payment is known to be final.
         reason: Why the payment is not final, although the agent has waited for that.
     """
-    if memory.state not in PROVEN_ENDS or not memory.transactions:
+    if memory.end not in PROVEN_ENDS or not memory.transactions:
         return {}
     finality = PaymentFinality.FINAL if is_final else PaymentFinality.DURABLE
     note = ReceiptNote(state=ReceiptState.DUE, finality=finality, reason=reason)

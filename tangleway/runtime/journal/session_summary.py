@@ -8,28 +8,19 @@ import msgspec
 from ledger_core import parse_records
 from tangleway.negotiation import (
     SERVICES,
+    DialogueEnd,
     DialogueState,
+    Phase,
     Role,
     Service,
-    State,
     Terms,
     unearned,
 )
 from tangleway.negotiation.exposure import price_jump
 from tangleway.runtime.journal.journal import Entry, JournalChunk, JournalVoucher
 
-UNAGREED = frozenset(
-    {
-        State.NEW,
-        State.CALLED,
-        State.OFFERED,
-        State.COUNTERED,
-        State.REFUSED,
-        State.REJECTED,
-        State.EXPIRED,
-    }
-)
-"""States of a dialogue before buyer and seller have agreed."""
+UNAGREED_ENDS = frozenset({DialogueEnd.REFUSED, DialogueEnd.REJECTED, DialogueEnd.EXPIRED})
+"""The ends of a dialogue whose buyer and seller have not agreed."""
 
 QUANTITY_MAX = 2**63 - 1
 """The largest number that the journal can save; only invalid data is larger."""
@@ -134,7 +125,8 @@ class SessionSummary:
 
     def _agreed_terms_for_json(self, memory: DialogueState) -> dict[str, object]:
         """Return the agreed terms for the `Entry`; unchanged ones are not converted again."""
-        if memory.terms is None or memory.state in UNAGREED:
+        is_unagreed = memory.phase in {Phase.ASKED, Phase.OFFERED} or memory.end in UNAGREED_ENDS
+        if memory.terms is None or is_unagreed:
             return {}
         if self._converted_terms[0] is not memory.terms:
             self._converted_terms = memory.terms, agreed(memory.terms)

@@ -12,12 +12,12 @@ from tangleway.negotiation import (
     Cfp,
     Counter,
     Deferral,
+    DialogueEnd,
     DialogueState,
     Opening,
     Reading,
     Refusal,
     SignedValue,
-    State,
     StopReason,
     Terms,
 )
@@ -167,7 +167,7 @@ class BaseSeller(ABC):
         """Return the signed meter values of a delivery that has just ended."""
         return ()
 
-    async def free(self, terms: Terms, state: State) -> None:
+    async def free(self, terms: Terms, end: DialogueEnd | None) -> None:
         """Free the place and let the car leave, because an accepted dialogue has ended."""
 
     # The agent's start and end.

@@ -26,7 +26,13 @@ from ledger_core import (
     record_ids,
     rules,
 )
-from tangleway.negotiation import DialogueState, Role, SessionReceiptError, State, ends_us
+from tangleway.negotiation import (
+    DialogueEnd,
+    DialogueState,
+    Role,
+    SessionReceiptError,
+    ends_us,
+)
 from tangleway.node.client import Found
 from tangleway.runtime.clock import physics_s
 from tangleway.runtime.errors import PaymentLostError
@@ -80,7 +86,7 @@ class LostPayments:
             can_reclaim = (
                 memory.role is Role.BUYER and status is not None and self._has_hold_ended(memory)
             )
-            if can_reclaim or memory.state is not State.SETTLED:
+            if can_reclaim or memory.end is not DialogueEnd.SETTLED:
                 return await self._release_or_reclaim_hold(memory, is_open=status is not None)
 
         # First, submit the lost records again; this may need records of other agents.

@@ -12,10 +12,11 @@ import msgspec
 from msgspec import inspect as shapes
 
 from ledger_core import Verdict
-from tangleway.negotiation import ENDS, Body, Message, State, endings, messages as wire
+from tangleway.negotiation import Body, DialogueEnd, Message, State, endings, messages as wire
 from tangleway.negotiation.messages import ReasonDetail
 from tangleway.negotiation.received_reasons import OF_SELLERS
 from tests.documentation.reference.texts import about, code, field_texts, page, prose, table
+from tests.support.dialogues.memories import ENDS
 
 WORDS = {
     shapes.BoolType: "boolean",
@@ -127,7 +128,7 @@ def messages() -> str:
         _codes("`detail` (`ReasonDetail`)", ReasonDetail),
         "## States in journals and exports",
         _codes("state", (each for each in State if each not in ENDS)),
-        _codes("end", (each for each in State if each in ENDS)),
+        _codes("end", DialogueEnd),
     )
 
 

@@ -1,6 +1,6 @@
 """A seller's journal entries, and the settings with which they are exported."""
 
-from tangleway.negotiation import DialogueState, Role, State
+from tangleway.negotiation import DialogueEnd, DialogueState, Phase, Role
 from tangleway.records import FinishedSession
 from tangleway.runtime import Entry
 
@@ -33,7 +33,8 @@ def entry_of(session: FinishedSession) -> Entry:
         partner=session.buyer,
         service=session.service,
         network=7,
-        state=State.SETTLED,
+        phase=Phase.ENDED,
+        end=DialogueEnd.SETTLED,
         terms=session.terms,
         bill=session.bill,
         vouched=len(session.bill.chunks),

@@ -9,7 +9,7 @@ import msgspec
 from ledger_core import TOKEN
 from parking_agent import DevicePorts, ParkingPricing
 from parking_agent.parking_seller import ParkingSeller
-from tangleway.negotiation import Cfp, Needs, Service, State, Tariff, Terms, Usage
+from tangleway.negotiation import Cfp, DialogueEnd, Needs, Service, Tariff, Terms, Usage
 from tangleway.runtime.clock import ManualClock
 from tangleway.settings import load
 from tests.ordinary.tariffs.signs import HOUR
@@ -61,7 +61,7 @@ class Counter:
         self.memory.leaves = False
         meter = await self.seller.read(terms)
         self.memory.paid = terms.tariff.cost(Usage(time_s=meter.time_s, idle_s=meter.idle_s))
-        await self.seller.free(terms, State.SETTLED)
+        await self.seller.free(terms, DialogueEnd.SETTLED)
         return self.memory.paid
 
     def fee(self, **call):

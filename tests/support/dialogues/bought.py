@@ -5,10 +5,11 @@ import msgspec
 from tangleway.negotiation import (
     Bill,
     Chunk,
+    DialogueEnd,
     DialogueState,
     Element,
     ElementKind,
-    State,
+    Phase,
     Tariff,
     Terms,
 )
@@ -34,6 +35,6 @@ def bought(energy_wh: int, paid: int, **more: object) -> DialogueState:
     end = reading(energy_wh, 3_000)
     bill = Bill(chunks=(Chunk(start=reading(0, 0), end=end, cost=paid),))
     fields = {"terms": offer(ENERGY), "call": CALL, "bill": bill, "paid": paid, **more}
-    fields["state"] = State.SETTLED
+    fields |= {"phase": Phase.ENDED, "end": DialogueEnd.SETTLED}
     memory = buyer().memory
     return msgspec.structs.replace(memory, **fields)

@@ -8,7 +8,7 @@ from parking_agent import BarrierSettings, SensorSetup
 from parking_agent.cameras import APPROACH_S, PASS_S
 from parking_agent.passes.barrier import DRIVE_OFF_S
 from parking_agent.settings import CameraSettings
-from tangleway.negotiation import Needs, State, Terms
+from tangleway.negotiation import DialogueEnd, Needs, Terms
 from tangleway.negotiation.messages import ENTRY_OPENS
 from tangleway.runtime import MemoryJournal, end_tasks
 from tests.support.parking.loop_gate import RELAY_GATE
@@ -102,7 +102,7 @@ class CameraPark(SensedPark):
     async def parks_for_days(self, plate: str) -> Terms:
         """Return the terms of a debtor."""
         terms = await self.parks(plate)
-        await self.backend.free(terms, State.FAILED)
+        await self.backend.free(terms, DialogueEnd.FAILED)
         await self.skips(5 * DAY_S)
         return terms
 

@@ -6,12 +6,12 @@ from parking_agent import BarrierSettings, DevicePorts, Position
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import (
     Cfp,
+    DialogueEnd,
     DialogueState,
     Needs,
     Reading,
     Refusal,
     Service,
-    State,
     Terms,
     Usage,
 )
@@ -113,7 +113,7 @@ class SensedPark(Park):
         memory.leaves = True
         last = await self.backend.end(terms)
         memory.paid = terms.tariff.cost(Usage(time_s=last.time_s, idle_s=last.idle_s))
-        await self.backend.free(terms, State.SETTLED)
+        await self.backend.free(terms, DialogueEnd.SETTLED)
 
     async def comes(self, *, waits_s: float = 1) -> int:
         """Let a car come to the exit and wait; return how often the exit has opened by then."""

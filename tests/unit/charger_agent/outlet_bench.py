@@ -11,10 +11,10 @@ from charger_agent.drivers import ChargerStatus, ConnectionState, DriverSetup, M
 from charger_agent.errors import DriverImplausibleError
 from charger_agent.policy import Pricing
 from charger_agent.sale.charging_seller import ChargingSeller
-from tangleway.negotiation import DialogueState, Needs, Reading, Service, State, Terms
+from tangleway.negotiation import DialogueEnd, DialogueState, Needs, Reading, Service, State, Terms
 from tangleway.runtime import DevicePorts, MemoryJournal, end_tasks
 from tangleway.runtime.clock import ManualClock
-from tests.support.dialogues.memories import call_of, memory_of
+from tests.support.dialogues.memories import call_of, in_state, memory_of
 from tests.support.town.shops import charger, tariff
 from tests.support.town.town import key_of
 
@@ -172,14 +172,15 @@ class Bench:
         await self.backend.arrived(sale)
         await self.backend.deliver(sale.terms, POWER_W)
         sale.first = sale.latest = await self.backend.read(sale.terms)
-        sale.state, sale.demand_w = State.DELIVERING, POWER_W
+        sale.demand_w = POWER_W
+        in_state(sale, State.DELIVERING)
         return sale
 
     async def stop(self, sale: DialogueState) -> Reading:
         try:
             sale.latest = await self.backend.end(sale.terms)
         finally:
-            await self.backend.free(sale.terms, State.SETTLED)
+            await self.backend.free(sale.terms, DialogueEnd.SETTLED)
         return sale.latest
 
 

@@ -15,7 +15,15 @@ from parking_agent.drivers import SensorSetup
 from parking_agent.errors import DriverSilentError
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import SensorSettings
-from tangleway.negotiation import DialogueState, Needs, Refusal, Service, State, Terms, Usage
+from tangleway.negotiation import (
+    DialogueEnd,
+    DialogueState,
+    Needs,
+    Refusal,
+    Service,
+    Terms,
+    Usage,
+)
 from tangleway.runtime import PRESENT_KEPT_S, DeliveryOverError, MemoryJournal
 from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.memories import call_of, memory_of
@@ -121,7 +129,7 @@ async def test_only_its_last_buyer_can_buy_a_bay_again_until_the_parked_car_has_
         await street.backend.read(terms)
         await street.clock.advance(10)
     memory.leaves = True
-    await street.backend.free(terms, State.SETTLED)
+    await street.backend.free(terms, DialogueEnd.SETTLED)
     await street.clock.advance(10)
     assert "was served for another account" in street.place(BEN, "bay-1")
     assert street.place(ANNA, "bay-1") == "bay-1"
@@ -148,7 +156,7 @@ async def test_short_remote_purchase_by_another_account_does_not_lock_out_the_dr
 
         await street.backend.end(terms)
         memory.leaves = says_it_leaves
-        await street.backend.free(terms, State.SETTLED)
+        await street.backend.free(terms, DialogueEnd.SETTLED)
         assert "another account" in street.place("carl", "bay-1")
         await street.clock.advance(11)
 
@@ -199,7 +207,7 @@ async def test_the_bill_ends_when_the_sensor_sees_the_car_leave(street: Street) 
         await street.backend.read(terms)
     assert (await street.backend.end(terms)).time_s == pytest.approx(60, abs=1)
     memory.final, memory.paid = True, terms.tariff.cost(Usage(time_s=60))
-    await street.backend.free(terms, State.SETTLED)
+    await street.backend.free(terms, DialogueEnd.SETTLED)
     assert [each.text for each in street.backend.to_check] == ["this car has probably left"]
 
     way_out = memory_of(Service.PARK, Needs(), 9)

@@ -9,8 +9,17 @@ import pytest
 from parking_agent.car_parks.way_out import QUEUE_FREE_S
 from parking_agent.operator_console import OperatorConsole, ParkingByHand
 from tangleway.cli.gate import _status_lines
-from tangleway.negotiation import WAY_IS_FREE, DialogueState, Needs, State, Terms, Usage
+from tangleway.negotiation import (
+    WAY_IS_FREE,
+    DialogueEnd,
+    DialogueState,
+    Needs,
+    State,
+    Terms,
+    Usage,
+)
 from tangleway.runtime import DriverSilentError, MemoryJournal
+from tests.support.dialogues.memories import ended_as, in_state
 from tests.support.parking.park_bench import DAY_S, LEAVE_WITHIN_S, Park, SensedPark, leaves_twice
 from tests.unit.parking_agent.lost_tickets import DAY_PRICE, buy, look
 
@@ -37,7 +46,7 @@ def listed(park: SensedPark) -> list[tuple[str, str]]:
 
 async def test_unexplained_exit_is_listed_for_staff_and_billing_continues(park: SensedPark) -> None:
     running, ended = await miscounted(park, 1, 2)
-    await park.backend.free(ended, State.FAILED)
+    await park.backend.free(ended, DialogueEnd.FAILED)
     owed, billed_s = park.backend.status["owed"], (await park.backend.read(running)).time_s
 
     await park.pass_time(600)
@@ -63,7 +72,7 @@ async def test_unexplained_exit_stays_listed_across_a_restart_until_staff_name_t
 
 async def test_gate_show_command_lists_unpaid_cars_and_unexplained_exits(park: SensedPark) -> None:
     (terms,) = await miscounted(park, 1)
-    await park.backend.free(terms, State.FAILED)
+    await park.backend.free(terms, DialogueEnd.FAILED)
     await park.clock.advance(DAY_S)
     console = OperatorConsole(
         ParkingByHand(park.backend),
@@ -95,7 +104,7 @@ async def test_each_exit_by_an_unidentified_car_frees_the_bay_of_one_overdue_car
 ) -> None:
     first, second = await miscounted(park, 1, 2)
     for terms in (first, second):
-        await park.backend.free(terms, State.FAILED)
+        await park.backend.free(terms, DialogueEnd.FAILED)
     await park.clock.advance(DAY_S)
     await look(park)
     assert [car.bay for car in park.backend.cars] == [second.bay]
@@ -114,7 +123,7 @@ async def test_each_exit_by_an_unidentified_car_frees_the_bay_of_one_overdue_car
 
 async def test_a_driver_who_has_left_on_a_lost_ticket_does_not_pay_again(park: SensedPark) -> None:
     terms = await park.enter()
-    await park.backend.free(terms, State.FAILED)
+    await park.backend.free(terms, DialogueEnd.FAILED)
     await park.clock.advance(DAY_S / 2)
     await park.comes()
     await buy(park)
@@ -128,7 +137,7 @@ async def test_a_driver_who_has_left_on_a_lost_ticket_does_not_pay_again(park: S
 async def unknown_car_asks(park: SensedPark, time_s: int) -> tuple[DialogueState, Terms]:
     """Return the dialogue of a new account that names a stay of which there is no record."""
     _, template = park.agree(200)
-    await park.backend.free(template, State.CANCELLED)
+    await park.backend.free(template, DialogueEnd.CANCELLED)
     terms = await park.asks(template, 201, Needs(time_s=time_s), stay=b"?" * 16)
     return park.backend._site.sales.open(terms.dialogue).memory, terms
 
@@ -144,14 +153,14 @@ async def test_car_with_no_recorded_entry_is_counted_as_parked_only_once_it_sign
     await park.backend.deliver(terms, 0)
     await park.backend.read(terms)
     memory.leaves = False
-    await park.backend.free(terms, State.SETTLED if signs else State.RELEASED)
+    await park.backend.free(terms, DialogueEnd.SETTLED if signs else DialogueEnd.RELEASED)
     assert (len(park.backend.cars), park.backend.car_park.occupancy > 0) == (signs, signs)
 
 
 async def debtor_pays(park: SensedPark) -> tuple[DialogueState, Terms]:
     """Return the dialogue in which a debtor of five days has begun to pay."""
     stay = await park.enter()
-    await park.backend.free(stay, State.FAILED)
+    await park.backend.free(stay, DialogueEnd.FAILED)
     await park.clock.advance(5 * DAY_S)
     terms = await park.asks(stay, 2, Needs(time_s=60), stay=stay.dialogue)
     await park.backend.deliver(terms, 0)
@@ -165,7 +174,7 @@ async def test_parking_debt_remains_after_a_payment_of_one_base_unit_or_an_abort
     """The buyer closes its hold itself with one base unit, or breaks off before the first bill."""
     memory, terms = await debtor_pays(park)
     memory.paid = paid
-    await park.backend.free(terms, state)
+    await park.backend.free(terms, ended_as(state))
     assert park.backend.status["owed"] > 5 * DAY_PRICE
 
 
@@ -173,7 +182,8 @@ async def test_signed_but_unsettled_payment_opens_the_exit_once_waiting_for_the_
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     memory, terms = await debtor_pays(park)
-    memory.state, memory.leaves = State.CLOSING, False
+    memory.leaves = False
+    in_state(memory, State.CLOSING)
     monkeypatch.setattr(DialogueState, "vouched_amount", terms.tariff.cost(Usage(time_s=60)))
     assert "ask again" in await park.asks_to_leave(terms, 3, stay=terms.dialogue)
 
@@ -188,13 +198,13 @@ async def test_driver_who_claimed_to_have_left_but_stayed_must_pay_for_the_extra
     park = Park()
     await park.backend.open()
     stay = await park.enter()
-    await park.backend.free(stay, State.SETTLED)
+    await park.backend.free(stay, DialogueEnd.SETTLED)
     await park.clock.advance(5 * DAY_S)
 
     inside = Needs(time_s=60, is_inside=True)
     offer = await SensedPark.asks(park, stay, 2, inside, stay=stay.dialogue)
     await park.backend.deliver(offer, 0)
-    await park.backend.free(offer, State.FAILED)
+    await park.backend.free(offer, DialogueEnd.FAILED)
     again = await SensedPark.asks(park, stay, 3, Needs(), stay=stay.dialogue)
     assert again != WAY_IS_FREE
     assert again.tariff.cost(Usage()) > 5 * DAY_PRICE

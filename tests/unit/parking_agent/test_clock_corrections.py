@@ -4,7 +4,7 @@ import pytest
 
 from ledger_core.units import US_PER_S
 from parking_agent.car_parks.stays import ONLINE_EVERY_S
-from tangleway.negotiation import State
+from tangleway.negotiation import DialogueEnd
 from tangleway.runtime import MemoryJournal
 from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.parking.park_bench import SPEED, Park, SensedPark
@@ -26,7 +26,7 @@ async def correct_clock(park: Park, *, by_us: int) -> None:
 async def park_with_a_debt(journal: MemoryJournal) -> Park:
     park = Park(journal=journal)
     await park.backend.open()
-    await park.backend.free(await park.enter(), State.FAILED)
+    await park.backend.free(await park.enter(), DialogueEnd.FAILED)
     await park.pass_time(2 * HOUR_S)
     assert park.backend.status["owed"]
     return park
@@ -114,7 +114,7 @@ async def test_outage_just_after_the_first_entry_is_not_billed_as_overstay() -> 
     park = Park(journal=journal)
     await park.backend.open()
     terms = await park.enter()
-    await park.backend.free(terms, State.FAILED)
+    await park.backend.free(terms, DialogueEnd.FAILED)
     await park.backend.close()
 
     again = await reopened(journal, at_us=park.clock.now_us() + STEP_US)

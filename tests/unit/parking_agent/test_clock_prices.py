@@ -12,12 +12,12 @@ from parking_agent.parking_seller import ParkingSeller
 from parking_agent.policy import TollRate
 from tangleway.negotiation import (
     Cfp,
+    DialogueEnd,
     Element,
     ElementKind,
     Needs,
     Rate,
     Service,
-    State,
     Tariff,
     Terms,
     Usage,
@@ -191,7 +191,7 @@ async def test_car_that_goes_offline_owes_the_same_as_one_that_booked_the_whole_
     terms = offered(seller, Service.PARK, Needs(time_s=60))
     await seller.deliver(terms, 0)
     await seller.read(terms)
-    await seller.free(terms, State.FAILED)
+    await seller.free(terms, DialogueEnd.FAILED)
     await clock.advance(days)
     (parked,) = seller.cars
     assert seller.owed(parked) == pytest.approx(others, abs=1), "two prices are rounded"

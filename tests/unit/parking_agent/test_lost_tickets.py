@@ -13,6 +13,7 @@ from parking_agent.passes.lane import NEXT_DRIVER_S
 from tangleway.negotiation import (
     WAY_IS_FREE,
     Cfp,
+    DialogueEnd,
     DialogueState,
     Needs,
     Refusal,
@@ -22,7 +23,7 @@ from tangleway.negotiation import (
     Usage,
 )
 from tangleway.runtime import DeliveryOverError, MemoryJournal
-from tests.support.dialogues.memories import agreed
+from tests.support.dialogues.memories import agreed, in_state
 from tests.support.parking.camera_park import ANNA, BEN, UNREAD, CameraPark
 from tests.support.parking.park_bench import DAY_S, LEAVE_WITHIN_S, SensedPark
 from tests.unit.parking_agent.lost_tickets import DAY_PRICE, accept, buy, call
@@ -60,7 +61,7 @@ async def test_lost_ticket_costs_the_list_price_regardless_of_other_cars_debts(
     park: SensedPark,
 ) -> None:
     assert price(park) == DAY_PRICE
-    await park.backend.free(await park.enter(), State.FAILED)
+    await park.backend.free(await park.enter(), DialogueEnd.FAILED)
     await park.clock.advance(7 * DAY_S)
     assert price(park) == DAY_PRICE
 
@@ -113,7 +114,7 @@ async def test_unpaid_lost_ticket_neither_opens_the_exit_nor_changes_the_waiting
 
     await seeing.pays(anna)
     assert seeing.openings() == 1
-    await seeing.backend.free(ticket, State.RELEASED)
+    await seeing.backend.free(ticket, DialogueEnd.RELEASED)
     await seeing.goes()
     assert (list(seeing.backend._stays), seeing.backend.faults) == ([], {})
 
@@ -155,7 +156,7 @@ async def test_id_collision_between_lost_ticket_and_new_session_blocks_no_bay(
     await park.backend.deliver(ticket, 0)
     await park.backend.arrived(memory)
 
-    await park.backend.free(entry, State.RELEASED)
+    await park.backend.free(entry, DialogueEnd.RELEASED)
     assert park.backend.car_park.occupancy == 0
 
 
@@ -164,7 +165,7 @@ async def test_session_extension_cannot_start_under_the_id_of_a_lost_ticket(
 ) -> None:
     """After a restart, the extension's cheap time would count for the ticket."""
     stay = await park.enter()
-    await park.backend.free(stay, State.FAILED)
+    await park.backend.free(stay, DialogueEnd.FAILED)
     longer = await park.asks(stay, 2, Needs(time_s=3_600), stay=stay.dialogue)
     _, ticket = await offer_with_id(park, longer.dialogue)
     await park.backend.deliver(ticket, 0)
@@ -230,7 +231,7 @@ async def test_restart_keeps_a_paid_lost_ticket_and_voids_an_unpaid_offer() -> N
     await before.arrives(ANNA)
     offered = call(230)
     agreed(offered, before.backend.offer_or_refuse(offered, offered.call, None))
-    offered.state = State.CONFIRMED
+    in_state(offered, State.CONFIRMED)
     ticket = await accept(before)
     await before.goes()
     await before.pays(ticket)

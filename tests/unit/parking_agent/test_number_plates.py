@@ -18,7 +18,7 @@ from parking_agent.operator_console import ParkingByHand
 from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX
 from parking_agent.passes.lane import NEXT_DRIVER_S
 from parking_agent.plates import Plate
-from tangleway.negotiation import WAY_IS_FREE, State, Usage
+from tangleway.negotiation import WAY_IS_FREE, DialogueEnd, Usage
 from tangleway.runtime import DeliveryOverError, DriverSilentError, MemoryJournal
 from tests.support.parking.camera_park import ANNA, BARRIER, BEN, CAMERA, CARL, UNREAD, CameraPark
 from tests.support.parking.loop_gate import LOOP_GATE
@@ -42,7 +42,7 @@ async def test_driver_allowed_to_pay_later_gets_out_although_its_session_has_ano
 ) -> None:
     """At the entry, each driver has paid for the other's car. The ledger is offline now."""
     anna, _ = await park.parks(BEN), await park.parks(ANNA)
-    await park.backend.free(anna, State.FAILED)
+    await park.backend.free(anna, DialogueEnd.FAILED)
     await park.arrives(ANNA)
     park.backend.grant_deferral(await park.taps(anna))
     await park.waits(NEXT_DRIVER_S + 1)

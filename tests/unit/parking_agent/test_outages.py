@@ -6,7 +6,16 @@ import pytest
 
 from parking_agent import ParkingPricing
 from parking_agent.car_parks.stays import ONLINE_EVERY_S, OUTAGE_BILLED_S
-from tangleway.negotiation import Cfp, Element, ElementKind, Needs, Service, State, Tariff, Usage
+from tangleway.negotiation import (
+    Cfp,
+    DialogueEnd,
+    Element,
+    ElementKind,
+    Needs,
+    Service,
+    Tariff,
+    Usage,
+)
 from tangleway.runtime import MemoryJournal, end_tasks
 from tests.support.dialogues.memories import agreed, memory_of
 from tests.support.parking.park_bench import SPEED, Park, SensedPark
@@ -34,7 +43,7 @@ async def test_while_the_car_park_is_down_no_overstay_and_only_a_little_booked_t
     before, after = Park(journal=journal), Park(journal=journal)
     await before.backend.open()
     terms = await before.enter()
-    await before.backend.free(terms, State.FAILED)
+    await before.backend.free(terms, DialogueEnd.FAILED)
     await restarted(before, after, online_s=online_h * HOUR_S, offline_s=48 * HOUR_S)
 
     stayed_s = round(online_h * HOUR_S + ONLINE_EVERY_S * SPEED + billed_s)
@@ -59,7 +68,7 @@ async def test_time_spent_waiting_for_the_node_at_startup_is_not_billed() -> Non
     journal = MemoryJournal()
     before, after = Park(journal=journal), Park(journal=journal)
     await before.backend.open()
-    await before.backend.free(await before.enter(), State.FAILED)
+    await before.backend.free(await before.enter(), DialogueEnd.FAILED)
     await restarted(before, after, online_s=3 * HOUR_S, offline_s=HOUR_S)
     await after.clock.advance(ONLINE_EVERY_S)
     owed = after.backend.status["owed"]
@@ -79,7 +88,7 @@ async def test_parking_time_during_a_network_outage_is_not_billed(*, lacks_netwo
     park = Park()
     await park.backend.open()
     terms = await park.enter()
-    await park.backend.free(terms, State.FAILED)
+    await park.backend.free(terms, DialogueEnd.FAILED)
     park.backend.lacks_network = answer
     watching = asyncio.create_task(park.backend.watch())
     await park.pass_time(0)
@@ -109,7 +118,7 @@ async def test_session_split_into_many_bills_costs_the_same_as_one_bill(step_s: 
         memory = park.backend._site.sales.open(terms.dialogue).memory
         memory.leaves, reading = False, await park.backend.end(terms)
         memory.paid = terms.tariff.cost(Usage(time_s=reading.time_s, idle_s=reading.idle_s))
-        await park.backend.free(terms, State.SETTLED)
+        await park.backend.free(terms, DialogueEnd.SETTLED)
         await park.pass_time(between_s)
 
         memory = memory_of(Service.PARK, needs := Needs(time_s=HOUR_S), number)

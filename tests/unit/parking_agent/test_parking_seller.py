@@ -8,11 +8,11 @@ from parking_agent.barrier_connections import RETRY_DELAY_S
 from parking_agent.car_parks.billing import PAY_WITHIN_S
 from parking_agent.car_parks.stays import Passback
 from parking_agent.errors import DriverSilentError, PassbackError
-from tangleway.negotiation import Cfp, Needs, Service, State, StopReason, Terms, Usage
+from tangleway.negotiation import Cfp, DialogueEnd, Needs, Service, State, StopReason, Terms, Usage
 from tangleway.negotiation.bill import Bill, next_chunk
 from tangleway.runtime import MemoryJournal, PlaceTakenError
 from tangleway.runtime.clock import pass_turns
-from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
+from tests.support.dialogues.memories import agreed, call_of, counter, ended_as, in_state, memory_of
 from tests.support.parking.park_bench import NEEDS, SPEED, Park
 from tests.support.town.shops import HOUR_PRICE, tariff
 
@@ -156,7 +156,7 @@ async def test_exit_opens_only_when_everything_is_paid(
     await park.pass_time(600)
     await park.backend.end(terms)
     assert await park.exit_position() is Position.CLOSED
-    await park.backend.free(terms, state)
+    await park.backend.free(terms, ended_as(state))
     assert await park.exit_position() is position
     assert park.backend.status["unpaid"] == unpaid
     assert park.backend.car_park.occupancy == unpaid / 2
@@ -171,7 +171,7 @@ async def test_partly_paid_car_stays_inside_and_owes_the_rest(park: Park, state:
     chunk = next_chunk(terms, Bill(), start=opening, end=reading)
     memory.bill, memory.final, memory.leaves = Bill(chunks=(chunk,)), True, True
     memory.paid = 100 if state is State.SETTLED else 0
-    await park.backend.free(terms, state)
+    await park.backend.free(terms, ended_as(state))
     assert await park.exit_position() is Position.CLOSED
     assert park.backend.status["unpaid"] == 1
     assert park.backend.status["owed"] == pytest.approx(HOUR_PRICE / 2 - memory.paid, abs=2)
@@ -183,7 +183,7 @@ async def test_session_cancelled_before_the_car_entered_does_not_open_the_exit(
     """Its bay is free again."""
     memory, terms = park.agree()
     await park.backend.arrived(memory)
-    await park.backend.free(terms, State.RELEASED)
+    await park.backend.free(terms, DialogueEnd.RELEASED)
     assert await park.exit_position() is Position.CLOSED
     assert not await park.backend._entry.vehicle_present()
     assert park.backend.car_park.occupancy == 0
@@ -213,12 +213,12 @@ async def test_parked_cars_session_and_bay_survive_a_restart(park: Park) -> None
     await park.backend.deliver(terms, 0)
     memory.first = await park.backend.read(terms)
     memory.latest = await park.run(600, terms)
-    memory.state = State.STOPPING
+    in_state(memory, State.STOPPING)
     new = Park()
     new.backend.restore(memory)
     assert new.backend.car_park.occupancy == 0.5
     assert await new.backend.end(terms) == memory.latest
-    await new.backend.free(terms, State.SETTLED)
+    await new.backend.free(terms, DialogueEnd.SETTLED)
     assert await new.exit_position() is Position.OPEN
     assert new.backend.car_park.occupancy == 0
 
@@ -232,13 +232,13 @@ async def test_session_extension_after_a_restart_opens_no_entry_and_takes_no_sec
     await park.backend.open()
     first = await park.enter()
     await park.pass_time(600)
-    await park.backend.free(first, State.FAILED)
+    await park.backend.free(first, DialogueEnd.FAILED)
     memory = memory_of(Service.PARK, NEEDS, 2)
     memory.partner = first.buyer
     stay = first.dialogue if is_named else None
     memory.call = Cfp(service=Service.PARK, needs=NEEDS, stay=stay)
     terms = agreed(memory, park.backend.offer_or_refuse(memory, memory.call, None))
-    memory.state = State.CONFIRMED
+    in_state(memory, State.CONFIRMED)
     new = Park(journal=journal)
     await new.backend.open()
     new.backend.restore(memory)
@@ -255,7 +255,7 @@ async def test_restart_tolerates_a_bay_that_was_removed_from_the_settings(park: 
     new = Park(bays=1)
     assert new.backend.reserve_or_refuse(terms).reason == "bay 'bay-2' no longer exists"
     new.backend.restore(memory)
-    await new.backend.free(terms, State.CANCELLED)
+    await new.backend.free(terms, DialogueEnd.CANCELLED)
     assert new.backend.car_park.occupancy == 0
 
 
@@ -277,7 +277,7 @@ async def test_second_entry_is_refused_by_hard_and_counted_by_soft_anti_passback
 async def test_settled_reservation_of_a_no_show_does_not_open_the_exit(park: Park) -> None:
     """Its bay is free again."""
     _, terms = park.agree()
-    await park.backend.free(terms, State.SETTLED)
+    await park.backend.free(terms, DialogueEnd.SETTLED)
     assert await park.exit_position() is Position.CLOSED
     assert park.backend.car_park.occupancy == 0
 
@@ -289,7 +289,7 @@ async def test_parked_car_owes_for_the_time_between_getting_an_offer_and_startin
     first = await park.enter()
     memory = park.backend._site.sales.open(first.dialogue).memory
     memory.leaves, memory.stopped = False, StopReason.BUYER
-    await park.backend.free(first, State.SETTLED)
+    await park.backend.free(first, DialogueEnd.SETTLED)
     for number in range(2, 12):
         memory = memory_of(Service.PARK, NEEDS, number)
         memory.partner = first.buyer
@@ -303,14 +303,14 @@ async def test_parked_car_owes_for_the_time_between_getting_an_offer_and_startin
         await park.backend.deliver(terms, 0)
         memory.paid = terms.tariff.cost(Usage())
         memory.leaves, memory.stopped = False, StopReason.BUYER
-        await park.backend.free(terms, State.SETTLED)
+        await park.backend.free(terms, DialogueEnd.SETTLED)
     (parked,) = park.backend.cars
     assert parked.paid + park.backend.owed(parked) == pytest.approx(HOUR_PRICE, rel=0.05)
 
 
 async def test_exit_reopens_once_for_a_driver_who_missed_the_opening(park: Park) -> None:
     terms = await park.enter()
-    await park.backend.free(terms, State.SETTLED)
+    await park.backend.free(terms, DialogueEnd.SETTLED)
     await park.pass_time(60)
     positions = []
     for number in (2, 3):
@@ -330,7 +330,7 @@ async def test_buyer_cannot_hide_its_debt_behind_a_made_up_session_id(
 ) -> None:
     """The account is known, so the cap of one day for unknown cars does not apply."""
     terms = await park.enter()
-    await park.backend.free(terms, State.FAILED)
+    await park.backend.free(terms, DialogueEnd.FAILED)
     await park.pass_time(5 * 86_400)
     memory = memory_of(Service.PARK, Needs(), 2)
     memory.partner = terms.buyer
@@ -359,7 +359,7 @@ async def test_car_with_no_recorded_entry_can_pay_to_exit_only_under_soft_anti_p
         await park.backend.arrived(memory)
         await park.backend.deliver(terms, 0)
         assert await park.backend._entry.position() is Position.CLOSED
-        await park.backend.free(terms, State.SETTLED)
+        await park.backend.free(terms, DialogueEnd.SETTLED)
         assert await park.exit_position() is Position.OPEN
         assert park.backend.status["exits_without_entry"] == 1
 
@@ -370,7 +370,7 @@ async def test_exit_opens_if_the_car_park_failed_to_collect_the_payment_only_if_
 ) -> None:
     park = Park(exit=BarrierSettings(opens_on_fault=opens_on_fault))
     terms = await park.enter()
-    await park.backend.free(terms, State.RECLAIMED)
+    await park.backend.free(terms, DialogueEnd.RECLAIMED)
     opened = Position.OPEN if opens_on_fault else Position.CLOSED
     assert await park.exit_position() is opened
     assert park.backend.status["unpaid"] == int(not opens_on_fault)
@@ -380,7 +380,7 @@ async def test_barrier_faults_are_counted_in_the_status() -> None:
     park = Park(exit=BarrierSettings(options={"fault_at_s": 0.0}))
     terms = await park.enter()
     with pytest.raises(DriverFaultedError):
-        await park.backend.free(terms, State.SETTLED)
+        await park.backend.free(terms, DialogueEnd.SETTLED)
     assert park.backend.status["gate_faults"] == 1
 
 
@@ -399,7 +399,7 @@ async def test_exit_is_retried_for_a_paid_car_until_the_relay_is_back(
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(gate, "pulse_open", offline)
         with pytest.raises(DriverSilentError):
-            await park.backend.free(terms, State.SETTLED)
+            await park.backend.free(terms, DialogueEnd.SETTLED)
         await park.clock.advance(60)
         assert await park.exit_position() is Position.CLOSED
     await park.clock.advance(RETRY_DELAY_S)

@@ -13,6 +13,7 @@ from parking_agent.gates.toll_seller import Outcome, TollCrossing, TollGate, Tol
 from parking_agent.gates.trust_book import RecentPayments, TrustBook
 from parking_agent.settings import OfflineSettings
 from tangleway.negotiation import (
+    DialogueEnd,
     DialogueState,
     Element,
     ElementKind,
@@ -30,7 +31,7 @@ from tangleway.negotiation import (
 from tangleway.negotiation.arrears import arrears_after, arrears_in
 from tangleway.runtime import ClockSettings, pass_turns
 from tangleway.runtime.clock import ManualClock
-from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
+from tests.support.dialogues.memories import agreed, call_of, counter, in_state, memory_of
 from tests.support.ledger.signing import signed
 from tests.support.town.shops import TOLL, gate as gate_settings, tariff
 from tests.support.town.town import key_of
@@ -137,16 +138,16 @@ def crossing(
         hold_until_us=2,
     )
     record = signed(transfer, payer, target=GATE, amount=FEE + arrears, sequence=number)
-    return DialogueState(
+    memory = DialogueState(
         role=Role.SELLER,
         dialogue=terms.dialogue,
         partner=payer.public_key,
         service=Service.TOLL,
         network=7,
-        state=state,
         terms=terms,
         transfer=record.tobytes(),
     )
+    return in_state(memory, state)
 
 
 def trusted(book: TrustBook, memory: DialogueState) -> DialogueState:
@@ -158,7 +159,7 @@ def trusted(book: TrustBook, memory: DialogueState) -> DialogueState:
 
 def ended(book: TrustBook, memory: DialogueState, state: State) -> None:
     """Let a dialogue end."""
-    memory.state = state
+    in_state(memory, state)
     book.close(memory)
 
 
@@ -293,7 +294,7 @@ async def test_gate_opens_only_once_the_toll_is_paid(lane: Gate) -> None:
     assert await lane.position() is Position.CLOSED
     await lane.backend.deliver(terms, 0)
     assert await lane.position() is Position.OPEN
-    await lane.backend.free(terms, State.SETTLED)
+    await lane.backend.free(terms, DialogueEnd.SETTLED)
     (crossing,) = lane.backend.gate.passages
     assert (crossing.outcome, crossing.amount, crossing.vehicle_class) == (
         Outcome.PASSED, TOLL, "car"
@@ -322,7 +323,7 @@ async def test_a_car_that_does_not_pay_is_recorded_and_refused(lane: Gate) -> No
     """The gate stays shut, and the lane is free for the next one."""
     memory, terms = lane.agree()
     await lane.backend.arrived(memory)
-    await lane.backend.free(terms, State.UNPAID)
+    await lane.backend.free(terms, DialogueEnd.UNPAID)
     assert await lane.position() is Position.CLOSED
     assert not await lane.backend._driver.vehicle_present()
     (crossing,) = lane.backend.gate.passages
@@ -331,7 +332,7 @@ async def test_a_car_that_does_not_pay_is_recorded_and_refused(lane: Gate) -> No
 
 async def test_a_car_that_never_came_is_not_recorded(lane: Gate) -> None:
     _, terms = lane.agree()
-    await lane.backend.free(terms, State.NO_SHOW)
+    await lane.backend.free(terms, DialogueEnd.NO_SHOW)
     assert lane.backend.gate.passages == ()
 
 
@@ -351,7 +352,7 @@ async def test_restart_restores_a_car_at_the_gate_but_not_one_still_approaching(
     lane: Gate, state: State, seen: int
 ) -> None:
     memory, _ = lane.agree()
-    memory.state = state
+    in_state(memory, state)
     new = Gate()
     new.backend.restore(memory)
     assert len(new.backend.gate.passages) == seen
@@ -362,7 +363,7 @@ async def test_faulted_gate_refuses_a_car_before_it_pays() -> None:
     memory, terms = lane.agree()
     with pytest.raises(DriverFaultedError):
         await lane.backend.arrived(memory)
-    await lane.backend.free(terms, State.CANCELLED)
+    await lane.backend.free(terms, DialogueEnd.CANCELLED)
     assert lane.backend.gate.passages[0].outcome is Outcome.REFUSED
 
 

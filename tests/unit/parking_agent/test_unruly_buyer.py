@@ -11,10 +11,10 @@ from ledger_core.units import US_PER_S
 from parking_agent import ParkingPricing
 from parking_agent.car_parks.billing import PAY_WITHIN_S
 from parking_agent.passes.lane import NEXT_DRIVER_S
-from tangleway.negotiation import WAY_IS_FREE, Needs, Service, State, Terms, Usage
+from tangleway.negotiation import WAY_IS_FREE, DialogueEnd, Needs, Service, State, Terms, Usage
 from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import DeliveryOverError, DriverSilentError, MemoryJournal
-from tests.support.dialogues.memories import memory_of
+from tests.support.dialogues.memories import in_state, memory_of
 from tests.support.parking.park_bench import DAY_S, SPEED, SensedPark, books_a_minute
 from tests.support.shares import slow_after
 from tests.support.town.shops import HOUR_PRICE, tariff
@@ -47,7 +47,7 @@ async def pays_and_stays(park: SensedPark, terms: Terms) -> None:
     memory = park.backend._site.sales.open(terms.dialogue).memory
     memory.leaves = False
     memory.paid = terms.tariff.cost(Usage(time_s=(await park.backend.end(terms)).time_s))
-    await park.backend.free(terms, State.SETTLED)
+    await park.backend.free(terms, DialogueEnd.SETTLED)
 
 
 async def no_power(*_arguments: object) -> None:
@@ -75,7 +75,7 @@ class UnrulyBuyer:
             offer = await self._park.asks_to_leave(self._stay, number, stay=self._stay.dialogue)
             if isinstance(offer, Terms):  # The node is offline, so it promises to pay.
                 self._park.backend.grant_deferral(offer)
-                await self._park.backend.free(offer, State.CANCELLED)
+                await self._park.backend.free(offer, DialogueEnd.CANCELLED)
         elif isinstance(terms := await agrees(self._park, self._stay, number), Terms):
             self._agreed.append((self._park.clock.now_us() + PAY_WITHIN_S * US_PER_S, terms))
 
@@ -101,7 +101,11 @@ class UnrulyBuyer:
         memory = self._park.backend._site.sales.open(terms.dialogue).memory
         pay = self._chance.choice((SensedPark.pays, pays_and_stays, None))
         with suppress(DriverSilentError):  # The exit may be faulty.
-            await (pay(self._park, terms) if pay else self._park.backend.free(terms, State.FAILED))
+            await (
+                pay(self._park, terms)
+                if pay
+                else self._park.backend.free(terms, DialogueEnd.FAILED)
+            )
         self.paid += memory.paid
 
 
@@ -175,7 +179,7 @@ async def test_abandoning_one_of_two_concurrent_agreements_erases_no_debt(park: 
 
     both = (park.backend.deliver(each, 0) for each in (cheap, expensive))
     await asyncio.gather(*both, return_exceptions=True)
-    await park.backend.free(expensive, State.FAILED)
+    await park.backend.free(expensive, DialogueEnd.FAILED)
     await pays_and_stays(park, cheap)
     assert park.backend.status["owed"] >= owed - 5
 
@@ -203,11 +207,11 @@ async def test_request_to_leave_at_the_last_moment_does_not_extend_a_paid_cars_t
 async def debtor_promises(park: SensedPark) -> Terms:
     """Return the stay of a car that has promised to pay for a day."""
     stay = await park.enter()
-    await park.backend.free(stay, State.FAILED)
+    await park.backend.free(stay, DialogueEnd.FAILED)
     await park.clock.advance(DAY_S)
     offer = await park.asks_to_leave(stay, 2, stay=stay.dialogue)
     assert park.backend.grant_deferral(offer).notice == PAY_LATER
-    await park.backend.free(offer, State.CANCELLED)
+    await park.backend.free(offer, DialogueEnd.CANCELLED)
     return stay
 
 
@@ -274,7 +278,7 @@ async def test_car_allowed_to_pay_later_that_pays_while_driving_out_owes_nothing
     await park.backend.deliver(offer, 0)
     memory.paid = offer.tariff.cost(Usage(time_s=(await park.backend.end(offer)).time_s))
     await park.drives_off()
-    await park.backend.free(offer, State.SETTLED)
+    await park.backend.free(offer, DialogueEnd.SETTLED)
     assert (park.backend.cars, park.backend.status["promised"]) == ((), 0)
 
 
@@ -291,7 +295,7 @@ async def test_paid_car_in_its_bay_cannot_keep_extending_its_time_to_exit_for_fr
 
     for number in range(2, 20, 2):
         await park.clock.advance(PASS_S - 10)
-        await park.backend.free(await books_a_minute(park, stay, number), State.FAILED)
+        await park.backend.free(await books_a_minute(park, stay, number), DialogueEnd.FAILED)
         answer = await park.asks_to_leave(stay, number + 1, stay=stay.dialogue)
     assert answer != WAY_IS_FREE
 
@@ -305,7 +309,8 @@ async def test_a_restart_credits_no_payment_twice() -> None:
     await park.pass_time(1_800)
     memory = park.backend._site.sales.open(stay.dialogue).memory
     memory.first = await park.backend.end(stay)
-    memory.state, memory.leaves, memory.paid = State.CLOSING, False, HOUR_PRICE // 2
+    memory.leaves, memory.paid = False, HOUR_PRICE // 2
+    in_state(memory, State.CLOSING)
     with pytest.MonkeyPatch.context() as signed:
         signed.setattr(type(memory), "vouched_amount", memory.paid)
         await park.backend.let_go(memory)
@@ -315,5 +320,5 @@ async def test_a_restart_credits_no_payment_twice() -> None:
     await after.pass_time(1_800)
     await after.backend.open()
     after.backend.restore(memory)
-    await after.backend.free(stay, State.SETTLED)
+    await after.backend.free(stay, DialogueEnd.SETTLED)
     assert after.backend.cars[0].paid == memory.paid

@@ -12,7 +12,16 @@ from parking_agent.operator_console import ParkingByHand
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX, TRAILER_GAP_S
 from parking_agent.passes.lane import NEXT_DRIVER_S
-from tangleway.negotiation import PAID_LATER, WAY_IS_FREE, Cfp, Needs, Service, State, Terms, Usage
+from tangleway.negotiation import (
+    PAID_LATER,
+    WAY_IS_FREE,
+    Cfp,
+    DialogueEnd,
+    Needs,
+    Service,
+    Terms,
+    Usage,
+)
 from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import DriverSilentError, MemoryJournal, end_tasks
 from tangleway.runtime.clock import pass_turns
@@ -174,7 +183,7 @@ async def test_paying_from_the_bay_without_leaving_does_not_end_the_session(
     assert isinstance(way_out, Terms)
     assert way_out.tariff.cost(Usage()) == pytest.approx(price, rel=0.01)
     await park.backend.deliver(way_out, 0)
-    await park.backend.free(way_out, State.SETTLED)
+    await park.backend.free(way_out, DialogueEnd.SETTLED)
     await park.drives_off()
     assert (park.exit.pulses, park.backend.cars) == (1, ())
 
@@ -206,7 +215,7 @@ async def test_car_that_pays_to_leave_but_stays_owes_the_time_since_its_payment(
     await park.backend.arrived(memory)
     await park.backend.deliver(longer, 0)
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 0
-    await park.backend.free(longer, State.FAILED)
+    await park.backend.free(longer, DialogueEnd.FAILED)
     stayed_s = (30 + NEXT_DRIVER_S + 1) * SPEED
     assert park.backend.status["owed"] == pytest.approx(HOUR_PRICE * stayed_s / 3_600, abs=2)
 
@@ -217,7 +226,7 @@ async def test_an_early_payment_that_fails_opens_no_exit(park: SensedPark) -> No
     memory = park.backend._site.sales.open(terms.dialogue).memory
     memory.leaves, memory.final = True, True
     await park.backend.let_go(memory)
-    await park.backend.free(terms, State.UNPAID)
+    await park.backend.free(terms, DialogueEnd.UNPAID)
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 0
 
 
@@ -226,7 +235,7 @@ async def test_car_allowed_to_pay_later_is_quoted_the_same_price_if_it_asks_agai
 ) -> None:
     """The ledger is back before the car is at the exit: the car park names the price again."""
     terms = await park.enter()
-    await park.backend.free(terms, State.FAILED)
+    await park.backend.free(terms, DialogueEnd.FAILED)
     await park.clock.advance(60)
     promised = await park.asks_to_leave(terms, 2, stay=terms.dialogue)
     assert isinstance(promised, Terms)
@@ -236,7 +245,7 @@ async def test_car_allowed_to_pay_later_is_quoted_the_same_price_if_it_asks_agai
     assert isinstance(due, Terms)
     assert due.tariff.cost(Usage()) == promised.tariff.cost(Usage()) > 0
     await park.backend.deliver(due, 0)
-    await park.backend.free(due, State.SETTLED)
+    await park.backend.free(due, DialogueEnd.SETTLED)
     assert park.backend.status["promised"] == 0
     assert await park.comes() == 1
 
@@ -325,7 +334,7 @@ async def test_car_at_the_exit_gets_time_to_pay_before_it_is_taken_for_one_that_
 async def test_paid_car_still_waiting_at_the_exit_gets_another_opening(park: SensedPark) -> None:
     """Even if others owe something: its sensor has not lost it since the first opening."""
     debtor, terms = await park.enter(1), await park.enter(2)
-    await park.backend.free(debtor, State.FAILED)
+    await park.backend.free(debtor, DialogueEnd.FAILED)
     await park.clock.advance(DAY_S)
     await park.comes()
     await park.pays(terms)
@@ -339,7 +348,7 @@ async def test_exit_opens_a_second_time_for_a_paid_driver_even_if_other_cars_owe
 ) -> None:
     """Staff are called for a third opening."""
     await park.backend.note_entered()
-    await park.backend.free(await park.enter(1), State.FAILED)
+    await park.backend.free(await park.enter(1), DialogueEnd.FAILED)
     await park.clock.advance(7 * DAY_S)
     terms = await park.enter(2)
     assert (await leaves_twice(park, terms, 3), park.exit.pulses) == (WAY_IS_FREE, 2)
@@ -409,7 +418,7 @@ async def test_car_wrongly_presumed_gone_can_still_pay_and_leave(*, names_stay: 
     assert way_out.tariff.cost(Usage()) == pytest.approx(price, rel=0.2)
     assert (park.exit.pulses, park.backend.cars) == (0, ())
     await park.backend.deliver(way_out, 0)
-    await park.backend.free(way_out, State.SETTLED)
+    await park.backend.free(way_out, DialogueEnd.SETTLED)
     await park.drives_off()
     assert (park.exit.pulses, park.backend.cars, park.backend.presumed_gone) == (1, (), ())
 
@@ -465,7 +474,7 @@ async def test_car_that_tailgated_out_owes_for_its_time_up_to_the_exit() -> None
     park = SensedPark(pulse_s=60)
     await park.backend.open()
     debtor, terms = await park.enter(1), await park.enter(2)
-    await park.backend.free(debtor, State.FAILED)
+    await park.backend.free(debtor, DialogueEnd.FAILED)
     await park.clock.advance(DAY_S)
     await park.comes()
     await park.pays(terms)
@@ -483,7 +492,7 @@ async def test_car_that_tailgated_out_owes_for_its_time_up_to_the_exit() -> None
     # If it was inside after all, it does not pay for that time again.
     await park.backend.deliver(due, 0)
     park.backend._site.sales.open(due.dialogue).memory.paid = due.tariff.cost(Usage())
-    await park.backend.free(due, State.SETTLED)
+    await park.backend.free(due, DialogueEnd.SETTLED)
     rest = await park.asks(debtor, 4, Needs(time_s=60, is_inside=True), stay=debtor.dialogue)
     assert rest.tariff.cost(Usage()) == pytest.approx(24 * 2 * HOUR_PRICE, abs=100)
 
@@ -493,7 +502,7 @@ async def test_car_with_an_unconfirmed_exit_that_returns_is_offered_parking_with
 ) -> None:
     gone, _, slow = [await park.enter(number) for number in (1, 2, 3)]
     await leaves_twice(park, slow, 4)
-    await park.backend.free(gone, State.FAILED)
+    await park.backend.free(gone, DialogueEnd.FAILED)
     await park.clock.advance(DAY_S)
 
     offer = await park.asks(gone, 5, Needs(time_s=3_600, has_left=True), stay=None)
@@ -505,7 +514,7 @@ async def test_driver_can_retract_a_report_of_having_left_and_pays_the_full_time
 ) -> None:
     """The session then ends at the exit for good."""
     terms = await park.enter(1)
-    await park.backend.free(terms, State.FAILED)
+    await park.backend.free(terms, DialogueEnd.FAILED)
     await leaves_twice(park, await park.enter(2), 3)
     assert await park.says_left(terms, 4) == WAY_IS_FREE
     await park.clock.advance(DAY_S)
@@ -569,7 +578,7 @@ async def test_waiting_in_a_queue_at_the_closed_exit_is_unbilled_for_a_limited_t
 ) -> None:
     """The kiosk is down, so no driver can pay. Staff are called."""
     for number in (1, 2):
-        await park.backend.free(await park.enter(number), State.FAILED)
+        await park.backend.free(await park.enter(number), DialogueEnd.FAILED)
     watching = asyncio.create_task(park.backend.watch())
     await park.comes(waits_s=ONLINE_EVERY_S)
     owed = park.backend.status["owed"]
@@ -602,9 +611,9 @@ async def test_exit_without_a_sensor_reopens_for_a_paid_driver_even_if_another_c
     park = SensedPark(exit=BarrierSettings())
     await park.backend.open()
     other, terms = await park.enter(1), await park.enter(2)
-    await park.backend.free(other, State.FAILED)
+    await park.backend.free(other, DialogueEnd.FAILED)
     await park.clock.advance(DAY_S)
-    await park.backend.free(terms, State.SETTLED)
+    await park.backend.free(terms, DialogueEnd.SETTLED)
     await park.clock.advance(60)
     assert await park.asks_to_leave(terms, 3) == WAY_IS_FREE
     assert await park.exit_position() is Position.OPEN
@@ -613,7 +622,7 @@ async def test_exit_without_a_sensor_reopens_for_a_paid_driver_even_if_another_c
 async def test_short_queue_at_the_exit_does_not_reduce_a_parked_cars_billable_time(
     park: SensedPark,
 ) -> None:
-    await park.backend.free(await park.enter(), State.FAILED)
+    await park.backend.free(await park.enter(), DialogueEnd.FAILED)
     watching = asyncio.create_task(park.backend.watch())
     await park.comes(waits_s=QUEUE_REPORTED_S - ONLINE_EVERY_S)
     await end_tasks(watching)
@@ -647,7 +656,7 @@ async def test_car_that_backs_off_from_a_broken_exit_and_books_again_owes_its_ti
     await park.pays(terms)
     monkeypatch.setattr(park.exit, "pulse_open", stuck)
     await park.comes(waits_s=NEXT_DRIVER_S + 10)
-    await park.backend.free(await books_a_minute(park, terms, 2), State.FAILED)
+    await park.backend.free(await books_a_minute(park, terms, 2), DialogueEnd.FAILED)
     await park.clock.advance(30)
     await park.drives_off()
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 import msgspec
 
 from ledger_core import InputError
-from tangleway.negotiation import Phase, Service, State, Tariff
+from tangleway.negotiation import DialogueEnd, Phase, Service, Tariff
 from tangleway.negotiation.messages import ReasonDetail
 from tangleway.runtime import Advert, BuyerSession, Runtime
 from vehicle_agent.budget import DAILY_LOSS_MAX, Expenses
@@ -162,7 +162,7 @@ class OfferRound:
         was_acceptable = is_acceptable(offer, conditions)
         if await self.send_counter(favourite, tariff, is_only_offer=not offers):
             self._add_offer(favourite)
-        elif favourite.memory.state is not State.REFUSED or was_acceptable:
+        elif favourite.memory.end is not DialogueEnd.REFUSED or was_acceptable:
             # Only a refusal to lower an unacceptable price is not held against the seller.
             self.unresponsive.add(favourite.memory.partner)
             return

@@ -1,7 +1,7 @@
 """Lets a user's function `negotiate` counter and accept a round's offers, instead of the policy."""
 
 from ledger_core import InputError
-from tangleway.negotiation import Refusal, State, Tariff
+from tangleway.negotiation import DialogueEnd, Refusal, Tariff
 from tangleway.pricing.bidding import load_strategy, unit_price
 from tangleway.runtime import BuyerSession, Runtime
 from vehicle_agent.simulated.callers import car_caller
@@ -96,9 +96,8 @@ class OwnStrategy:
                 return move or offer
 
             if not await current.send_counter(session, move, is_only_offer=not rivals):
-                is_final = (
-                    session.memory.state is State.REFUSED and session.memory.cause not in RETRIED
-                )
+                is_refused = session.memory.end is DialogueEnd.REFUSED
+                is_final = is_refused and session.memory.cause not in RETRIED
                 return Refusal(session.memory.reason) if is_final else None
             if (answer := current.estimate(session)) is None:
                 return Refusal(current.objection(session))

@@ -12,7 +12,7 @@ from tangleway.extras.channels.agents import ReaderAgent, ReaderSettings
 from tangleway.extras.channels.gaps import messages_text
 from tangleway.extras.channels.running.connections import check_login
 from tangleway.extras.channels.running.terminal import CommandStop, print_notice
-from tangleway.negotiation import Cause, DialogueState, State, StopReason
+from tangleway.negotiation import Cause, DialogueEnd, DialogueState, StopReason
 from tangleway.runtime import open_runtime, run_until_first_done
 
 LEAVE_S = 15.0
@@ -67,7 +67,7 @@ def _early_end(
             " it, or buy fewer"
         )
     is_complete = agent.billed >= settings.messages or memory.stopped is StopReason.TIME
-    if is_complete and memory.state is State.SETTLED:
+    if is_complete and memory.end is DialogueEnd.SETTLED:
         return None
     # A seller that has crashed ends the purchase because it has lost its count.
     if memory.stopped in {StopReason.SELLER, StopReason.RESTART, StopReason.METER}:

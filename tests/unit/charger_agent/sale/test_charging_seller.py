@@ -13,7 +13,7 @@ from charger_agent.sale.outlet_watch import RETRY_S
 from charger_agent.staff.closures import Closures
 from charger_agent.staff.events import EventLog
 from tangleway.capacity import CapacitySource
-from tangleway.negotiation import Needs, Reading, Service, State, Terms
+from tangleway.negotiation import DialogueEnd, Needs, Reading, Service, State, Terms
 from tangleway.runtime import (
     MemoryJournal,
     PlaceTakenError,
@@ -22,7 +22,7 @@ from tangleway.runtime import (
     pass_turns,
 )
 from tangleway.runtime.journal.session_summary import SessionSummary
-from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
+from tests.support.dialogues.memories import agreed, call_of, counter, in_state, memory_of
 from tests.support.town.shops import tariff
 from tests.unit.charger_agent.site_bench import NEEDS, SPEED, TWO, Site
 
@@ -133,7 +133,7 @@ async def test_two_cars_share_the_sites_power_and_the_remaining_one_gets_all(sit
     shared = await site.run(90, first, second)
     assert [used.energy_wh for used in shared] == pytest.approx([275, 275], rel=0.02)
     await site.backend.end(second)
-    await site.backend.free(second, State.SETTLED)
+    await site.backend.free(second, DialogueEnd.SETTLED)
     (alone,) = await site.run(60, first)
     assert alone.energy_wh == pytest.approx(22_000 / 60, rel=0.02)
 
@@ -272,7 +272,7 @@ async def test_ending_a_session_stops_the_power_and_frees_the_outlet(site: Site)
     await site.pass_time(60)
     again = await site.backend.end(terms)
     assert again.energy_wh == last.energy_wh
-    await site.backend.free(terms, State.SETTLED)
+    await site.backend.free(terms, DialogueEnd.SETTLED)
     assert (site.backend.site.occupancy, site.backend.site.load) == (0, 0)
     with pytest.raises(DriverSilentError):
         await site.backend.end(terms)
@@ -292,7 +292,7 @@ async def test_a_restart_restores_reservations_and_sales_but_no_offers(
     site: Site, state: State, outlet: str
 ) -> None:
     memory, _ = site.agree()
-    memory.state = state
+    in_state(memory, state)
     new = Site()
     new.backend.restore(memory)
     assert str(new.backend.site.outlets["left"].state) == outlet
@@ -302,7 +302,8 @@ async def test_running_sale_at_an_outlet_closed_by_staff_continues_after_a_resta
     site: Site, tmp_path
 ) -> None:
     memory, terms = site.agree()
-    memory.state, new = State.STARTED, Site()
+    new = Site()
+    in_state(memory, State.STARTED)
     journal = await SqlJournal.open(tmp_path / "journal.db")
     try:
         await EventLog(journal).open()
@@ -317,7 +318,7 @@ async def test_running_sale_at_an_outlet_closed_by_staff_continues_after_a_resta
     new.backend.restore(memory)
     assert outlet.dialogue == terms.dialogue
 
-    await new.backend.free(terms, State.SETTLED)
+    await new.backend.free(terms, DialogueEnd.SETTLED)
     assert "closed" in new.backend.reserve_or_refuse(terms).reason
 
 
@@ -326,7 +327,7 @@ async def test_a_restart_tolerates_an_outlet_that_was_removed_from_the_settings(
     new = Site(outlets=(OutletSettings(name="other"),))
     assert new.backend.reserve_or_refuse(terms).reason == "outlet 'left' no longer exists"
     new.backend.restore(memory)
-    await new.backend.free(terms, State.CANCELLED)
+    await new.backend.free(terms, DialogueEnd.CANCELLED)
     assert new.backend.site.occupancy == 0
 
 
@@ -397,7 +398,7 @@ async def test_a_cable_is_unlocked_as_soon_as_its_device_answers() -> None:
     driver.is_deaf = True
     await site.backend.end(terms)
     with pytest.raises(DriverSilentError):
-        await site.backend.free(terms, State.SETTLED)
+        await site.backend.free(terms, DialogueEnd.SETTLED)
     assert driver.is_locked
     driver.is_deaf = False
     await site.backend._handle_status("left", await driver.status())

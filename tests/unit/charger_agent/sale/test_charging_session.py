@@ -36,6 +36,7 @@ from charger_agent.sale.outlet_watch import WATCH_S
 from tangleway.negotiation import (
     Bill,
     Chunk,
+    DialogueEnd,
     DialogueState,
     Needs,
     Reading,
@@ -46,7 +47,7 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime import DeliveryOverError, DevicePorts, driver_class
 from tangleway.runtime.clock import ManualClock, pass_turns
-from tests.support.dialogues.memories import agreed, call_of, memory_of
+from tests.support.dialogues.memories import agreed, call_of, in_state, memory_of
 from tests.support.town.shops import charger
 
 POWER_W = 22_000
@@ -361,7 +362,7 @@ async def test_a_device_gets_the_commands_of_a_session_in_order(rig: Rig) -> Non
         ("lock", False),
     ]
     assert await rig.backend.signed(terms) == (OCMF,)
-    await rig.backend.free(terms, State.SETTLED)
+    await rig.backend.free(terms, DialogueEnd.SETTLED)
     assert "cancel" not in rig.device.told
 
 
@@ -388,7 +389,7 @@ async def test_the_status_shows_power_energy_and_state_of_charge(rig: Rig) -> No
 async def test_a_no_show_cancels_the_devices_reservation(rig: Rig) -> None:
     _, terms = rig.agree()
     await pass_turns()
-    await rig.backend.free(terms, State.NO_SHOW)
+    await rig.backend.free(terms, DialogueEnd.NO_SHOW)
     assert rig.device.told[-1] == "cancel"
 
 
@@ -404,7 +405,8 @@ async def test_the_display_shows_the_cost_of_the_signed_bill(rig: Rig) -> None:
     await rig.backend.show(memory)
     running = rig.device.told[-1]
     assert (running.status, running.total, len(running.chunks)) == ("running", 40, 1)
-    memory.vouched, memory.state = 2, State.SETTLED
+    memory.vouched = 2
+    in_state(memory, State.SETTLED)
     await rig.backend.show(memory)
     final = rig.device.told[-1]
     assert (final.status, final.total) == ("finished", 120)

@@ -23,7 +23,15 @@ from charger_agent.sale.outlet_watch import (
     unlimited_loss_warning,
 )
 from charger_agent.suspicions import BACK_OFFS_S, CABLES_NOTE
-from tangleway.negotiation import DialogueState, Needs, Refusal, Service, State, StopReason, Terms
+from tangleway.negotiation import (
+    DialogueEnd,
+    DialogueState,
+    Needs,
+    Refusal,
+    Service,
+    StopReason,
+    Terms,
+)
 from tangleway.runtime import DevicePorts, MemoryJournal, SystemClock
 from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.settings.log_lines import for_programs
@@ -87,7 +95,7 @@ class Site:
     async def end(self, terms: Terms, why: StopReason) -> None:
         """End a session."""
         await self.lasts(self.backend.end(terms, why))
-        await self.lasts(self.backend.free(terms, State.SETTLED))
+        await self.lasts(self.backend.free(terms, DialogueEnd.SETTLED))
 
     async def until_ended(self, terms: Terms) -> Exception:
         """Read the meter each second until that fails; return with what."""
@@ -223,7 +231,7 @@ async def test_a_device_that_missed_its_stop_is_stopped_when_it_answers(site: Si
     with contextlib.suppress(DriverSilentError):
         await site.backend.end(terms, StopReason.FAULT)
     with contextlib.suppress(DriverSilentError):
-        await site.backend.free(terms, State.SETTLED)
+        await site.backend.free(terms, DialogueEnd.SETTLED)
     assert device.enabled
     device.is_away = False
     await site.clock.advance(3 * WATCH_S)

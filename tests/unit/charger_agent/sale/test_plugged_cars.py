@@ -11,7 +11,15 @@ from charger_agent.drivers import ConnectionState
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
 from charger_agent.visit import PLUG_IN_TIMEOUT_S
-from tangleway.negotiation import DialogueState, Needs, Refusal, Service, State, StopReason, Terms
+from tangleway.negotiation import (
+    DialogueEnd,
+    DialogueState,
+    Needs,
+    Refusal,
+    Service,
+    StopReason,
+    Terms,
+)
 from tangleway.runtime import DeliveryOverError, DevicePorts, MemoryJournal, PlaceTakenError
 from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.access import LEFT_S, PRESENT_KEPT_S
@@ -92,7 +100,7 @@ class Site:
             await self.backend.read(terms)
             await self.clock.advance(10)
         await self.backend.end(terms, StopReason.BUYER)
-        await self.backend.free(terms, State.SETTLED)
+        await self.backend.free(terms, DialogueEnd.SETTLED)
 
     async def miss(self, who: str) -> None:
         """Let somebody buy, but not plug in in time."""
@@ -105,7 +113,7 @@ class Site:
         with pytest.raises(DeliveryOverError, match="no cable was plugged in") as over:
             await self.backend.read(terms)
         await self.backend.end(terms, over.value.why)
-        await self.backend.free(terms, State.RELEASED)
+        await self.backend.free(terms, DialogueEnd.RELEASED)
 
 
 async def watched(site: Site) -> AsyncIterator[Site]:
@@ -198,7 +206,7 @@ async def test_sale_cancelled_before_any_energy_flowed_leaves_the_outlet_open_to
     memory, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
     await site.backend.arrived(memory)
-    await site.backend.free(terms, State.CANCELLED)
+    await site.backend.free(terms, DialogueEnd.CANCELLED)
     assert site.place(ANNA, "2") == "2"
 
 
@@ -267,7 +275,7 @@ async def test_after_unplugging_the_same_buyer_gets_no_offer_until_a_cable_is_in
     with pytest.raises(DeliveryOverError, match="the cable was pulled"):
         await single.backend.read(terms)
     await single.backend.end(terms, StopReason.BUYER)  # The device decides, not this code.
-    await single.backend.free(terms, State.SETTLED)
+    await single.backend.free(terms, DialogueEnd.SETTLED)
     assert (single.place(ANNA), single.place(BEN), single.place(ANNA, "1")) == (
         NOT_PLUGGED_IN,
         "1",
@@ -329,7 +337,7 @@ async def test_a_buyer_whose_car_has_left_pays_for_no_other_car(site: Site) -> N
     with pytest.raises(DeliveryOverError, match="the cable was pulled"):
         await site.backend.read(terms)
     await site.backend.end(terms, StopReason.CABLE)
-    await site.backend.free(terms, State.SETTLED)
+    await site.backend.free(terms, DialogueEnd.SETTLED)
     await site.plug("2")
     assert site.place(ANNA) == NOT_PLUGGED_IN
 

@@ -18,7 +18,7 @@ from scenarios.checks.gathering import (
 from scenarios.run.cast import Addresses, Cast
 from scenarios.schema.demo_keys import demo_key
 from scenarios.schema.loading import INCLUDED_SCENARIOS, load_scenario
-from tangleway.negotiation import DialogueState, Role, Service, State
+from tangleway.negotiation import DialogueEnd, DialogueState, Phase, Role, Service, State
 from tangleway.node import NodeInfo
 from tangleway.node.log import LocalLog, LogEntry
 from tangleway.node.store import DataDirectory
@@ -112,7 +112,8 @@ def entry(cast: Cast, *, ended: bool = True, **more: object) -> Entry:
         partner=buyer,
         service=Service.CHARGE,
         network=1,
-        state=State.SETTLED,
+        phase=Phase.ENDED,
+        end=DialogueEnd.SETTLED,
     )
     fields: dict[str, object] = {
         "dialogue": memory.dialogue.hex(),

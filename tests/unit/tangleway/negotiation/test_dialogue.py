@@ -5,7 +5,6 @@ from collections.abc import Callable
 import pytest
 
 from tangleway.negotiation import (
-    ENDS,
     Bill,
     Command,
     DamagedMemoryError,
@@ -34,6 +33,7 @@ from tests.support.dialogues.cast import (
     seller,
     voucher,
 )
+from tests.support.dialogues.memories import ENDS
 from tests.support.dialogues.scenes import (
     BUYERS,
     SELLERS,

@@ -7,7 +7,6 @@ import msgspec
 import pytest
 
 from tangleway.negotiation import (
-    ENDS,
     DialogueState,
     ExternalEvent,
     IllegalMoveError,
@@ -19,6 +18,7 @@ from tangleway.negotiation.dialogue import CLOSING_MESSAGES
 from tangleway.negotiation.states import EventKind, Happening
 from tests.documentation.state_tables import TABLES, next_state, state_diagram
 from tests.support.dialogues.cast import buyer, seller
+from tests.support.dialogues.memories import ENDS
 from tests.support.dialogues.scenes import BUYERS, SELLERS, settled_seller
 
 ROLES = list(Role)
@@ -167,26 +167,22 @@ def test_diagram_labels_contain_no_colon_or_semicolon(role: Role) -> None:
         assert ";" not in line
 
 
-@pytest.mark.parametrize("name", State)
+@pytest.mark.parametrize("name", sorted(ENDS))
 @pytest.mark.parametrize("side", [buyer, seller])
-def test_session_keeps_its_state_whether_assigned_passed_to_the_constructor_or_decoded(
-    side, name: State
-) -> None:
-    assigned = side().memory
-    assigned.state = name
-    fields = {each: getattr(assigned, each) for each in ("role", "dialogue", "partner", "service")}
-    built = DialogueState(**fields, network=assigned.network, state=name)
-    replaced = msgspec.structs.replace(side().memory, state=name)
+def test_end_that_an_old_journal_names_outlasts_the_next_save(side, name: State) -> None:
+    saved = msgspec.msgpack.decode(side().memory.encode()) | {"state": name, "phase": "ended"}
+    del saved["end"]
 
-    for memory in (assigned, built, replaced, DialogueState.decode(built.encode())):
-        assert (memory.state, memory.ended) == (name, name in ENDS)
+    read = DialogueState.decode(DialogueState.decode(msgspec.msgpack.encode(saved)).encode())
+
+    assert (read.state, read.end, read.ended) == (name, name, True)
 
 
 @pytest.mark.parametrize("scene", [*BUYERS.values(), *SELLERS.values(), settled_seller])
 def test_state_name_in_an_old_journal_is_converted_to_phase_and_flags(scene) -> None:
     memory = scene().memory
     saved = msgspec.msgpack.decode(memory.encode()) | {"state": memory.state}
-    for new_field in ("phase", "is_confirmed", "has_arrived", "awaits_ledger", "ended_by"):
+    for new_field in ("phase", "is_confirmed", "has_arrived", "awaits_ledger", "end"):
         del saved[new_field]
 
     read = DialogueState.decode(msgspec.msgpack.encode(saved))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.negotiation import DialogueState, Role, State
+from tangleway.negotiation import DialogueEnd, DialogueState, Role
 from tangleway.records import FinishedSession
 from tests.support.records.sold import sold
 
@@ -16,7 +16,7 @@ def memory(**changes: object) -> DialogueState:
         "partner": session.buyer,
         "service": session.service,
         "network": 7,
-        "state": State.SETTLED,
+        "end": DialogueEnd.SETTLED,
         "terms": session.terms,
         "bill": session.bill,
         "vouched": len(session.bill.chunks),
@@ -39,7 +39,7 @@ def test_exported_bill_excludes_the_last_delivery_if_the_buyer_signed_no_payment
 
 @pytest.mark.parametrize(
     "changes",
-    [{"role": Role.BUYER}, {"state": State.UNPAID}, {"state": State.DELIVERING}, {"vouched": 0}],
+    [{"role": Role.BUYER}, {"end": DialogueEnd.UNPAID}, {"end": None}, {"vouched": 0}],
 )
 def test_buyer_side_unpaid_or_running_sessions_are_not_exported(changes: dict[str, object]) -> None:
     assert FinishedSession.of(memory(**changes), closed_at_us=1) is None

@@ -8,7 +8,16 @@ import pytest
 from msgspec.structs import replace
 
 from ledger_core import using_currency
-from tangleway.negotiation import DialogueState, Element, ElementKind, Role, Service, State, Tariff
+from tangleway.negotiation import (
+    DialogueEnd,
+    DialogueState,
+    Element,
+    ElementKind,
+    Role,
+    Service,
+    State,
+    Tariff,
+)
 from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.accounts.rules import OPEN_REFUND_NOTE, SellerPeriod, save_period
 from tangleway.runtime.clock import ManualClock
@@ -135,7 +144,9 @@ async def test_weekly_number_of_sales_includes_a_free_charge_but_not_an_unpaid_o
 ):
     session = sold(tariff=Tariff(elements=(Element(kind=ElementKind.ENERGY, price=price),)))
     book = await loaded(MemoryJournal())
-    book.add(replace(charge()[1], terms=session.terms, bill=session.bill, paid=0, state=state))
+    book.add(
+        replace(charge()[1], terms=session.terms, bill=session.bill, paid=0, end=DialogueEnd(state))
+    )
     assert book.week == (count, 0)
 
 

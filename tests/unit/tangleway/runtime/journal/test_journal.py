@@ -19,7 +19,7 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime.journal.memory_journal import MemoryJournal
 from tangleway.runtime.journal.session_summary import QUANTITY_MAX, SessionSummary, billed, quantity
-from tests.support.dialogues.memories import memory_of
+from tests.support.dialogues.memories import in_state, memory_of
 from tests.support.ledger.signing import signed
 from tests.support.town.shops import tariff
 
@@ -36,7 +36,8 @@ BILL = Bill(
 def delivering(service: Service = Service.CHARGE) -> DialogueState:
     """Return a memory with two chunks, of which one is vouched for."""
     memory = memory_of(service, Needs())
-    memory.state, memory.bill, memory.vouched = State.DELIVERING, BILL, 1
+    memory.bill, memory.vouched = BILL, 1
+    in_state(memory, State.DELIVERING)
     memory.terms = Terms(
         dialogue=memory.dialogue,
         service=service,
@@ -72,7 +73,7 @@ def test_settled_bill_includes_only_the_deliveries_that_the_buyer_signed_a_payme
     """While the session runs, all chunks count."""
     memory = delivering()
     assert billed(memory) == 360
-    memory.state = State.SETTLED
+    in_state(memory, State.SETTLED)
     assert billed(memory) == 200
 
 
@@ -80,7 +81,8 @@ def test_settled_bill_includes_only_the_deliveries_that_the_buyer_signed_a_payme
 def test_toll_is_billed_only_when_it_is_paid(paid: int, amount: int) -> None:
     """An unpaid crossing is refused, not owed."""
     memory = delivering(Service.TOLL)
-    memory.state, memory.paid = State.SETTLED, paid
+    memory.paid = paid
+    in_state(memory, State.SETTLED)
     assert billed(memory) == amount
 
 
@@ -97,7 +99,7 @@ def test_toll_is_billed_only_when_it_is_paid(paid: int, amount: int) -> None:
 )
 def test_terms_are_recorded_as_agreed_only_after_acceptance(state: State, is_agreed: bool) -> None:
     memory = delivering()
-    memory.state = state
+    in_state(memory, state)
     agreed = SessionSummary(opened_at_us=1).entry(memory, 2).agreed
     assert bool(agreed) is is_agreed
     assert not agreed or (agreed["place"], agreed["slice_amount"]) == ("left", 200)

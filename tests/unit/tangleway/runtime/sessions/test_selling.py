@@ -14,6 +14,7 @@ from tangleway.negotiation import (
     Accept,
     Cfp,
     Confirm,
+    DialogueEnd,
     Envelope,
     Limits,
     Needs,
@@ -358,7 +359,7 @@ async def test_a_meter_that_fails_for_a_moment_is_read_again(
 
 async def test_seller_serves_the_next_car_after_freeing_an_outlet_has_failed(town: Town) -> None:
 
-    async def free(_: Terms, state: State) -> None:
+    async def free(_: Terms, end: DialogueEnd) -> None:
         raise DriverFaultedError("the barrier does not move")
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
@@ -366,7 +367,7 @@ async def test_seller_serves_the_next_car_after_freeing_an_outlet_has_failed(tow
         freeing, shop.backend.free = shop.backend.free, free
         await session.withdraw("it was only a test")
         await town.until_idle(shop.desk)
-        await freeing(session.terms, State.CANCELLED)
+        await freeing(session.terms, DialogueEnd.CANCELLED)
         shop.backend.free = freeing
         session = await anna.agree(Service.CHARGE, CHARGE)
         await session.withdraw("it was only a test")
