@@ -86,7 +86,7 @@ def sockets_in(settings: ChargerSettings) -> dict[str, OutletSocket]:
 
 
 def saved_sockets(journal: JournalReader) -> Sockets:
-    """Return the sockets of the site's latest start; none if an earlier release has made it."""
+    """Return the sockets of the site's latest start; none if it has saved none."""
     saved = journal.named_notes(NOTE).get(NOTE)
     return msgspec.json.decode(saved, type=_Saved).sockets if saved else {}
 

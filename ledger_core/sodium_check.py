@@ -1,6 +1,6 @@
 """Checks that the installed libsodium follows the ledger's rule for signatures.
 
-PyNaCl brings its own libsodium, but it can also be built with the system's. Older versions accept
+PyNaCl brings its own libsodium, but it can also be built with the system's. Outdated builds accept
 some signatures that all other nodes refuse, so a node with one of them would fork the ledger.
 """
 

@@ -7,16 +7,12 @@ and the exit opens (`is_passing`). A second opening takes the same steps after t
 If no device has seen a car go, its stay can resume: see `parking_agent.car_parks.staff_list`.
 """
 
-from typing import Any
-
 import msgspec
 
 
 class StayWhereabouts(msgspec.Struct, kw_only=True):
     """Where a car is, and what the barriers have done for it."""
 
-    place: dict[str, Any] | None = None
-    """What journals of earlier releases have instead of the fields below."""
     is_in: bool = False
     """Whether the entry has opened for the car."""
     is_out: bool = False
@@ -59,15 +55,6 @@ class StayWhereabouts(msgspec.Struct, kw_only=True):
     unless it appears."""
     revoked_exit_by_us: int = 0
     """The `exit_by_us` of such a car, whose pass is valid again if it appears. [µs since 1970]"""
-
-    def __post_init__(self) -> None:
-        place, self.place = self.place or {}, None
-        if place.get("type") == "SaidLeft":
-            self.said_left_us = place["at_us"]
-            self.is_word_unconfirmed = place.get("departure", "claimed") == "claimed"
-        elif place.get("type") in {"InDoubt", "PresumedGone"}:
-            self.may_have_left_us = place["at_us"]
-            self.is_presumed_gone = place["type"] == "PresumedGone"
 
     @property
     def has_left(self) -> bool:

@@ -1,7 +1,7 @@
 """The crossings that a gantry has sold, so that a restored car does not pay one again.
 
 A car repeats the same request for a crossing, with its time to the microsecond. The journal keeps
-each sale's request, so this index is rebuilt at each start, and includes sales of earlier releases.
+each sale's request, so this index is rebuilt at each start.
 """
 
 import hashlib

@@ -10,7 +10,7 @@ from tangleway.runtime import Entry, Journal
 
 REPAID_NOTE = "repaid toll/"
 """Prefix of the journal key that marks a debt as paid before a restore; its dialogue follows. The
-value is the id of the payment, except in the journals of earlier releases."""
+value is the id of the payment, if that is known."""
 
 UNCLEAR_NOTE = "unclear toll/"
 """Prefix of the journal key that leaves a debt to staff, because it may have been paid before a

@@ -6,7 +6,7 @@ The ledger keeps fractions of cents, so the totals have a line "rounding": with 
 what the seller's account has received, less the refunds that only a bank has paid. Money of two
 networks is never added up, but a joined site's own ledger counts with its network.
 
-Add new columns at the end, so that those of earlier releases keep their positions: up to "session"
+Add new columns at the end, so that those that programs read keep their positions: up to "session"
 in the table of sales, and up to "given back" in totals.
 
 Money that is on no document has lines of its own in the totals, and is on no member's bill. Test

@@ -100,7 +100,7 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     kind: str = GENERAL
     """The code of its entry in the catalogue."""
     action: str = ""
-    """The remedy with which `problem` ends. It is often empty in recordings up to 0.11.0."""
+    """The remedy with which `problem` ends. It may be empty in a recording."""
     is_warning: bool = False
     """Whether it needs no action today, so that it fails no check, and is not sent."""
 

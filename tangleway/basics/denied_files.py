@@ -42,7 +42,7 @@ def _advice(obstacle: Path) -> str:
     problem = f"{obstacle} belongs to {_name(owner)}"
     if owner != 0:
         return f"{problem}: put sudo -u {_name(owner, prefix='#', quoted=True)} before the command"
-    # An earlier release that root has run leaves several such files.
+    # A program that root has run leaves several such files.
     own = [each for each in obstacle.parents if each.stat().st_uid == user]
     sites = [each for each in own if any(each.glob("*.toml"))]
     if not own:

@@ -10,8 +10,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from tangleway.kiosk.former_notes import load_sales
-from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage, VisitorSale
+from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage, VisitorSale, load_sales
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.runtime import JournalNotes, JournalReader, Runtime, is_journal_missing
 
@@ -51,7 +50,7 @@ async def follow_new_names(runtime: Runtime, sellers: Iterable[str]) -> dict[str
 
     changes = notes.change("", latest)
     sales = JournalNotes(runtime.journal, SALE_NOTE, VisitorSale)
-    for sale in await load_sales(runtime) if renamed else ():
+    for sale in await load_sales(runtime.journal) if renamed else ():
         is_open = sale.stage is not SaleStage.ENDED or sale.stay
         if is_open and (name := renamed.get(sale.quote.seller)):
             quote = replace(sale.quote, seller=name)

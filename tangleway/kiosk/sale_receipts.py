@@ -197,8 +197,8 @@ class ReceiptIssuer:
         if session is None:
             raise SessionReceiptError("the proof of a paid sale has no bill")
 
-        # The proof lacks an advance that came back at once. A stay, or a charge of an earlier
-        # version, has only one part.
+        # The proof lacks an advance that came back at once. A sale without a paid part,
+        # such as a stay, has only one bill.
         part = sale.part(dialogue)
         kept = part.own_debt + sale.cost if part.paid is None else part.paid
         return replace(session, paid=min(session.paid, kept)), part.own_debt

@@ -16,7 +16,7 @@ from tangleway.settings import read_key, write_key
 KEY_FILE = "kiosk.key"
 
 FINGERPRINT_NOTE = "kiosk key"
-"""Journal key of the fingerprint; journals of earlier releases have none."""
+"""Journal key of the fingerprint; the first start that finds none saves it."""
 
 
 def require_kiosk_journal(folder: Path) -> None:

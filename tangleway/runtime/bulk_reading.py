@@ -4,6 +4,7 @@
 costs more than the query.
 """
 
+import sqlite3
 from typing import Any, TypeVar
 
 import msgspec
@@ -24,3 +25,10 @@ def rows_at_once(connection: Connection, query: Select[Any], row: type[_Row]) ->
     as_json = func.json_group_array(func.json_array(*query.selected_columns))
     found = connection.execute(query.with_only_columns(as_json)).scalar_one()
     return msgspec.json.decode(found, type=list[row])  # type: ignore[valid-type]
+
+
+def sqlite_of(connection: Connection) -> sqlite3.Connection:
+    """Return SQLite's own connection behind one of SQLAlchemy."""
+    file = connection.connection.driver_connection
+    assert isinstance(file, sqlite3.Connection), "journals and books are in SQLite"
+    return file

@@ -33,7 +33,7 @@ CELL_SIZE_MAX = 1 << 20
 """Maximum length of a cell in a table of sessions or prices. [characters]"""
 
 WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-"""First bytes of workbooks in the two formats: ZIP archives, and the older format from before
+"""First bytes of workbooks in the two formats: ZIP archives, and the binary files from before
 2007."""
 
 CountColumns = Callable[[Sequence[str]], int]

@@ -9,10 +9,12 @@ from unittest import mock
 
 import msgspec
 
+from tangleway.buying import CarParkStay, PurchaseOrder, VisitRecord
 from tangleway.extras.channels.bay_data import BayData
 from tangleway.negotiation import Element, ElementKind, Service, State, Tariff, Usage
 from tangleway.negotiation.bill import LOSSES_PERCENT
 from tangleway.runtime import BuyerSessions, MemoryJournal
+from tangleway.runtime.debts import DEBT_NOTE
 from tests.adversaries.script import Script
 from tests.adversaries.seller import POWER_W, AnySeller, Goods, Talk, any_seller
 from tests.adversaries.world import Scene, cash_all, happens, paid_to, troubled
@@ -26,7 +28,7 @@ from vehicle_agent.simulated.market import bargaining, sellers as market_sellers
 from vehicle_agent.simulated.market.attempts import ENOUGH_PERCENT
 from vehicle_agent.simulated.needs import Charge, Drive, Leave, Park
 from vehicle_agent.simulated.progress import NOTE, Progress
-from vehicle_agent.simulated.released_notes import OWED_STAY_NOTE, OwedStay
+from vehicle_agent.simulated.promises import promise_of
 
 PRICE = 400
 """What a kilowatt-hour costs at an honest charger. [base units/kWh]"""
@@ -331,8 +333,10 @@ async def park(town: Town, script: Script) -> str | None:
 
 async def promise(town: Town, script: Script) -> str | None:
     """A car was let out of a car park on its promise to pay up to so much later."""
-    owed = OwedStay(car_park=key_of("crook").public_key.hex(), budget=2 * STAY)
-    note = {OWED_STAY_NOTE + "55" * 16: msgspec.json.encode(owed)}
+    stay = CarParkStay(car_park=key_of("crook").public_key, entry=b"\x55" * 16)
+    order = PurchaseOrder(seller="", at_most=2 * STAY)
+    debt = promise_of(VisitRecord(order=order, began_us=0, stay=stay))
+    note = {DEBT_NOTE + debt.key: msgspec.msgpack.encode(debt)}
     async with (
         any_seller(town, "crook", BAY, script) as crook,
         troubled(town, car(itinerary=(Drive(to="mill"),)), "vehicle", script, **note) as life,

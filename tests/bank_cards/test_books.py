@@ -375,6 +375,7 @@ async def test_order_in_the_table_of_0_10_0_is_followed_but_not_paid_again(
         )
         row = payment.id, 250 * CENT, status, (office.now_s - DAY_S) * 10**6
         old.execute("INSERT INTO bank_refund VALUES (?, 'refund', ?, ?, ?, 0)", row)
+        old.execute("PRAGMA user_version = 3")
 
     await office.start()
     assert not (dispute and office.alerts())

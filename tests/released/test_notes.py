@@ -16,14 +16,17 @@ from tangleway.extras.till.messages import Token
 from tangleway.negotiation import SignedValue
 from tangleway.negotiation.memory import DialogueState
 from tangleway.runtime.journal import journal, receipt_notes
-from tangleway.runtime.sessions import customers, refunds
+from tangleway.runtime.sessions import customers
 from tests.released.releases import record_file
-from vehicle_agent.simulated import progress, released_notes
+from vehicle_agent.simulated import progress, step_sums
 
 KEPT = [
     json.loads(line) for line in record_file("notes", "86395d08").read_text("utf-8").splitlines()
 ]
 """One value of each kind, recorded with 86395d08."""
+
+KEPT = [each for each in KEPT if not each[0].startswith(("refund/", "owed_stay/"))]
+"""Those become debts: see `test_debts.py`."""
 
 KINDS = {
     "dialogue": DialogueState,
@@ -38,9 +41,7 @@ KINDS = {
     token_store.ASKED_NOTE: token_store._PendingRequest,
     token_store.HELD_NOTE: Token,
     token_store.TILL_NOTE: token_store._KnownTill,
-    refunds.RELEASED_REFUND_NOTE: refunds.Refund,
     customers.BLOCKED_NOTE: customers.BlockedNote,
-    released_notes.OWED_STAY_NOTE: released_notes.OwedStay,
     stays.PARKED_NOTE: stays.ParkedCar,
 }
 """Today's type of each value, by the prefix of its name."""
@@ -66,5 +67,5 @@ def test_value_stored_by_an_old_release_keeps_all_its_fields_when_reencoded(name
     if kind is DialogueState:  # The name is translated.
         written = form.decode((memory := kind.decode(value)).encode()) | {"state": memory.state}
     if kind is progress.Progress:  # These fields are converted into a visit.
-        written |= msgspec.to_builtins(form.decode(value, type=released_notes.StepSums))
+        written |= msgspec.to_builtins(form.decode(value, type=step_sums.StepSums))
     assert keeps(form.decode(value), written)

@@ -11,6 +11,7 @@ from parking_agent.plates import Plate
 from tangleway.negotiation import Element, ElementKind, Tariff
 from tangleway.runtime import MemoryJournal
 from tests.released.releases import record_file
+from tests.support.old_journals import convert
 
 WITH_WARNINGS = [
     json.loads(line) for line in record_file("stays", "816b0e4a").read_text("utf-8").splitlines()
@@ -34,6 +35,7 @@ async def opened_twice(value: bytes) -> ParkedCar:
     """Return a saved stay after a car park has loaded it, saved it, and restarted."""
     journal, stay = MemoryJournal(), msgspec.msgpack.decode(value)["stay"]
     await journal.note(PARKED_NOTE + stay.hex(), value)
+    await convert(journal)
     for _ in range(2):
         book = StayBook(journal)
         await book.load(1)

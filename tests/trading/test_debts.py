@@ -35,6 +35,7 @@ from tangleway.runtime.errors import DeviceFailedError
 from tangleway.runtime.sessions.receipts import ReceiptFetcher
 from tests.support.dashboard.page_text import lines_of, text
 from tests.support.dashboard.received import at, model_of, news
+from tests.support.old_journals import convert_all
 from tests.support.town.purchases import paid
 from tests.support.town.shopper import CHARGE, shopper
 from tests.support.town.shops import charger, gate, open_shop
@@ -195,6 +196,7 @@ async def test_refund_saved_by_an_old_release_is_paid_once(town: Town, state: st
         await town.ledger.submit(note.reshape(1))
     refund["note"] = b"" if state == "unsigned" else note.tobytes()
     await town.journals["gate"].note(f"refund/{entry.dialogue}", msgspec.msgpack.encode(refund))
+    await convert_all(town)
 
     async with town.playing(), open_shop(town, gate()):
         await town.clock.sleep(12)
@@ -315,7 +317,7 @@ async def test_two_payments_with_the_same_sequence_number_buy_ecash_only_once(
     assert till.sold * VALUE == town.balance("till") == VALUE
 
 
-@pytest.mark.parametrize("name", ["receipt/aa", "refund/aa", f"{DEBT_NOTE}refund/aa"])
+@pytest.mark.parametrize("name", ["receipt/aa", f"{DEBT_NOTE}refund/aa"])
 async def test_damaged_journal_entry_raises_an_error_that_advises_a_restore(
     town: Town, name: str
 ) -> None:

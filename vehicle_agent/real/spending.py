@@ -29,8 +29,8 @@ class SpentMoney(msgspec.Struct, frozen=True, kw_only=True):
     """The purchases on which the car has spent money; the journal contains their costs."""
 
     dialogues: tuple[str, ...] | None = None
-    """Ids of the dialogues of the last month, hexadecimal, oldest first. None if an earlier version
-    has saved this."""
+    """Ids of the dialogues of the last month, hexadecimal, oldest first. None if they are
+    unknown: then the whole journal is searched."""
 
 
 class CarBudget:

@@ -17,17 +17,13 @@ from tangleway.negotiation import DialogueState, Role, Service
 from tangleway.runtime import BuyerSession, Runtime
 from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.needs import Charge, Itinerary, Leave, Park, Step
-from vehicle_agent.simulated.released_notes import StepSums
+from vehicle_agent.simulated.step_sums import other_digests, sums_in
 
 NOTE = "progress"
 """Name of the journal entry."""
 
 ITINERARY_NOTE = "itinerary/"
 """Prefix of the journal key for the itinerary. The itinerary's digest follows it."""
-
-NEW_SINCE_FIRST_RELEASE = {("stays_s", 0)}
-"""Fields of steps that the first release did not have, with their defaults. They are left out to
-compute the digest that this release gave the same itinerary."""
 
 
 class Progress(msgspec.Struct, frozen=True, kw_only=True):
@@ -87,24 +83,6 @@ def has_left(memory: DialogueState) -> bool:
 def stands_inside(memory: DialogueState) -> bool:
     """Return whether a car is inside a car park after a dialogue: it went in, but not out."""
     return memory.stands_inside
-
-
-def _digests_of_older_releases(itinerary: Itinerary) -> set[str]:
-    """Return the digests under which older releases have saved the progress of this itinerary."""
-    steps = [msgspec.to_builtins(step) for step in itinerary]
-    for step in steps:
-        for key in ("leaves_s", "seller"):  # None of these releases had them.
-            if step.get(key) is None:
-                step.pop(key, None)
-    first_release_steps = [
-        {
-            name: value
-            for name, value in step.items()
-            if (name, value) not in NEW_SINCE_FIRST_RELEASE
-        }
-        for step in steps
-    ]
-    return {sha256(msgspec.json.encode(each)).hexdigest() for each in (steps, first_release_steps)}
 
 
 class ProgressStore:
@@ -168,17 +146,17 @@ class ProgressStore:
             await journal.note(name, None)
 
     def _is_same_itinerary(self, digest: str, stored: bytes | None) -> bool:
-        """Return whether a digest belongs to this itinerary, in the format of any release.
+        """Return whether a digest belongs to this itinerary.
 
         Args:
             digest: SHA-256 of the itinerary's JSON text, hexadecimal.
-            stored: That text; None if the release did not save it.
+            stored: That text; None if it was not saved.
         """
         if stored is None:
-            return digest in _digests_of_older_releases(self._itinerary)
+            return digest in other_digests(self._itinerary)
         try:
             return msgspec.json.decode(stored, type=Itinerary) == self._itinerary
-        except msgspec.MsgspecError:  # A later release had more steps or fields.
+        except msgspec.MsgspecError:  # It has unknown steps or fields.
             return False
 
     def _with_times_of_this_scenario(self, saved: Progress) -> Progress:
@@ -194,13 +172,11 @@ class ProgressStore:
         return msgspec.structs.replace(saved, until_s=until_s)
 
     def _with_visit(self, saved: Progress, note: bytes) -> Progress:
-        """Return saved progress; the totals that an earlier release has saved become a visit."""
+        """Return saved progress; totals that stand in for its visit become one."""
         step = self._itinerary[saved.step] if saved.step < len(self._itinerary) else None
-        # Earlier releases wrote no key "visit"; this one always does, even for None.
-        is_old_format = "visit" not in msgspec.json.decode(note, type=dict[str, msgspec.Raw])
-        if not is_old_format or not isinstance(step, Charge | Park | Leave):
+        if (sums := sums_in(note)) is None or not isinstance(step, Charge | Park | Leave):
             return saved
-        visit = msgspec.json.decode(note, type=StepSums).visit(step.budget)
+        visit = sums.visit(step.budget)
         if visit is None or visit.earlier is None:
             return saved
 

@@ -1,6 +1,5 @@
 """Compares the receipts of members, prepaid cards and bank cards with their own books."""
 
-import time
 from collections import Counter, defaultdict
 from functools import cached_property
 from pathlib import Path
@@ -86,7 +85,7 @@ class KioskParts:
 
     def prepaid_cards(self) -> Part:
         """Compare with the bookings of the cards, and follow their balance through the month."""
-        cards = stored_card_book(self._folder, now_us=time.time_ns() // 1_000)
+        cards = stored_card_book(self._folder)
         paying = [
             each
             for each in cards.bookings

@@ -134,7 +134,7 @@ BOOKS_BEHIND = AlertKind(
     " Stripe account, and restart the site.",
 )
 
-# Releases up to 0.11.0 had the code `bank-refund-unbooked`. It is never used again.
+# The code `bank-refund-unbooked` is reserved: owners' scripts may give it another meaning.
 
 TEST_KEY = AlertKind(
     code="bank-test-key",

@@ -5,7 +5,6 @@ The running kiosk makes each change. Lists are read from its journal, also while
 
 import datetime as dt
 import os
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -268,7 +267,7 @@ def _staff_name(given: str) -> str:
 
 
 def _book(settings: KioskSettings) -> CardBook:
-    return stored_card_book(Path(settings.data), now_us=time.time_ns() // 1_000)
+    return stored_card_book(Path(settings.data))
 
 
 def _zone(settings: KioskSettings) -> dt.tzinfo | None:

@@ -1,6 +1,6 @@
 """Finds an owner's books of receipts.
 
-A site has one book. Earlier releases had one for each program, and these stay where they are, so
+A site has one book. The books that it has continued stay where they are, so
 the same document can be found twice.
 """
 
@@ -67,7 +67,7 @@ def numbered_receipt(typed: str, books: Iterable[ReceiptBook]) -> SaleDocument |
     """Return the receipt with a number, or that of a credit note; None if the text is no number.
 
     Raises:
-        InputError: No document has this number, or an earlier release has given it twice.
+        InputError: No document has this number, or two books have given it.
     """
     if (parts := split_number(typed)) is None:
         return None

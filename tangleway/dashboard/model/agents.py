@@ -107,7 +107,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     fault_reasons: dict[str, str] = {}
     """Descriptions of faults that a person must repair, by the name of the device."""
     open_alerts: tuple[Alert, ...] = ()
-    """The same with their kinds, and its warnings; empty in recordings up to 0.10.0."""
+    """The same with their kinds, and its warnings; a recording may lack them."""
     services: tuple[str, ...] = ()
     """Services that the agent sells."""
     passages: int = 0
@@ -193,7 +193,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         return max(0, now_us - self.heard_us) / 1_000_000 if self.heard_us else 0.0
 
     def __post_init__(self) -> None:
-        # The recordings of earlier releases have only the sentence.
+        # A recording may have only the sentence.
         if self.role == "vehicle" and self.doing and not self.activity:
             self.activity = activity_in(self.doing)
 

@@ -21,7 +21,7 @@ class KioskNews(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def alerts_in(fields: Mapping[str, object]) -> tuple[Alert, ...]:
-    """Return the valid alerts in a message; none in a recording up to 0.10.0."""
+    """Return the valid alerts in a message; a recorded one may list none."""
     listed = fields.get(OPEN_ALERTS)
     alerts = []
     for each in listed[:ALERTS_KEPT] if isinstance(listed, list) else ():

@@ -199,7 +199,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
     forgotten: int = 0
     """Number of deleted messages."""
     opened_us: int = 0
-    """When the session began, by the viewer's clock. In recordings up to 0.9.0, which lack that,
+    """When the session began, by the viewer's clock. If its telemetry lacks that,
     when the viewer first received telemetry about it. [µs]"""
     since_us: int = 0
     """When the viewer received the session's current state. [µs]"""

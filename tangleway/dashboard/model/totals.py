@@ -42,7 +42,7 @@ def sales_total(model: Model) -> SalesTotal:
         by_seller[site.name] = site.sales, site.amount
         unreported = tuple(name for name in unreported if name != site.name)
 
-    if model.run.began_us or not by_seller:  # Recordings up to 0.6.0 have no totals.
+    if model.run.began_us or not by_seller:  # A recording may have no totals.
         amounts = (amount for it in model.sessions.values() for amount in (it.paid, it.earned))
         paid = [currency_in_use().round(amount) for amount in amounts if amount]
         return SalesTotal(len(paid), sum(paid), is_seen_only=True)

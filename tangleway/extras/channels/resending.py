@@ -20,8 +20,7 @@ PAGE_SIZE = 100_000
 """Size of the lines in a page, unless it has a single larger slice. [bytes]"""
 
 LINE_SIZE_MAX = 900_000
-"""Size of the largest line that is resent, because brokers limit the size of messages. Only earlier
-versions wrote larger ones. [bytes]"""
+"""Size of the largest line that is resent, because brokers limit the size of messages. [bytes]"""
 
 PAUSE_S = 0.02
 """Pause after a page, for each `PAGE_SIZE` that it has begun. This limits resending to 5 MB a

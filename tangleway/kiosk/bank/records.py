@@ -90,7 +90,7 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def has_test_money(self) -> bool:
-        """Whether it was made with a test key. For earlier releases, only its page shows that."""
+        """Whether it was made with a test key. Its page may be the only sign of that."""
         return self.is_test or (self.page is not None and self.page.id.startswith("cs_test_"))
 
     @property

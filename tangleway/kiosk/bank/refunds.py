@@ -22,7 +22,6 @@ from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds import bank as kinds
-from tangleway.kiosk.bank.former_refund_rows import take_released_orders
 from tangleway.kiosk.bank.provider import EXCESS, BankProvider, RefundStatus, Repayments
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.repayments import REFUND_FAILS_US, KnownRepayments
@@ -126,8 +125,6 @@ class BankRefunds:
         """Load the orders of earlier starts for some authorisations, which are by payment id."""
 
         def read(file: Connection) -> list[_Order]:
-            for values in take_released_orders(file):
-                _write(file, _saving(_Order(**values)))
             if not inspect(file).has_table(_TABLE.name):
                 return []
             return [_Order(**row._asdict()) for row in file.execute(select(_TABLE))]

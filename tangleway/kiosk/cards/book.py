@@ -80,7 +80,7 @@ class Reservation(msgspec.Struct, frozen=True, kw_only=True):
     """[base units]"""
     fate: Fate = Fate.OPEN
     refunded: int | None = None
-    """The total of its refunds; None before the first, and in earlier releases. [base units]"""
+    """The total of its refunds; None before the first, or if it is unknown. [base units]"""
 
 
 class BookingKind(StrEnum):
@@ -184,7 +184,7 @@ class CardBook(NamedTuple):
     """The open reservations, by the number of their sale."""
 
     @classmethod
-    def of(cls, notes: Mapping[str, bytes], *, now_us: int) -> Self:
+    def of(cls, notes: Mapping[str, bytes]) -> Self:
         """Return the book from the journal entries with the prefixes `BOOK_NOTES`.
 
         Raises:
@@ -193,10 +193,7 @@ class CardBook(NamedTuple):
         stored = decoded(notes, CARD_NOTE, Card)
         held = _open_reservations(notes)
         held_by_card = _sums_by_card(held)
-        bookings = [
-            *decoded(notes, BOOKING_NOTE, CardBooking).values(),
-            *carry_overs(notes, now_us),
-        ]
+        bookings = list(decoded(notes, BOOKING_NOTE, CardBooking).values())
 
         beginnings = {BookingKind.MADE, BookingKind.CARRIED_OVER}
         first = {each.card: each for each in bookings if each.kind in beginnings}
@@ -234,19 +231,7 @@ def number_of(card: str) -> str:
     return card[:NUMBER_LENGTH]
 
 
-def carry_overs(notes: Mapping[str, bytes], now_us: int) -> list[CardBooking]:
-    """Return the first booking for each card that a release without this book has made."""
-    held = _sums_by_card(_open_reservations(notes))
-    return [
-        CardBooking(
-            kind=BookingKind.CARRIED_OVER, at_us=now_us, card=card, amount=balance + held[card]
-        )
-        for card, balance in decoded(notes, BALANCE_NOTE, int).items()
-        if CARD_NOTE + card not in notes
-    ]
-
-
-def stored_card_book(folder: Path, *, now_us: int) -> CardBook:
+def stored_card_book(folder: Path) -> CardBook:
     """Return the book in a kiosk's folder `data`. The kiosk may be running.
 
     Raises:
@@ -254,7 +239,7 @@ def stored_card_book(folder: Path, *, now_us: int) -> CardBook:
         JournalDamagedError: It is damaged.
     """
     with JournalReader(folder / "journal.db") as journal:
-        return CardBook.of(journal.named_notes(*BOOK_NOTES), now_us=now_us)
+        return CardBook.of(journal.named_notes(*BOOK_NOTES))
 
 
 def decoded(notes: Mapping[str, bytes], prefix: str, kind: type[ValueT]) -> dict[str, ValueT]:

@@ -33,7 +33,6 @@ from tangleway.kiosk.cards.book import (
     CardState,
     Fate,
     Reservation,
-    carry_overs,
     number_of,
 )
 from tangleway.kiosk.errors import NoBalanceError, ReservationDeclinedError
@@ -55,9 +54,6 @@ HASH_LENGTH = 32
 
 BOOKING_COUNT_NOTE = "kiosk booking count"
 """The journal entry with the number of bookings."""
-
-RELEASED_JOINED_NOTE = "kiosk joined/"
-"""The prefix under which earlier releases have saved `Card.joined_to`; the card's hash follows."""
 
 
 class _Change:
@@ -95,7 +91,6 @@ class PrepaidCards:
         self._cards = JournalNotes(journal, CARD_NOTE, Card)
         self._reservations = JournalNotes(journal, RESERVATION_NOTE, Reservation)
         self._lock = asyncio.Lock()
-        self._is_migrated = False
 
     # What visitors do.
 
@@ -204,7 +199,7 @@ class PrepaidCards:
         async with self._changing() as change:
             before = await self._reservations.get(sale)
             if before is None or (before.fate is not Fate.CAPTURED and before.refunded is None):
-                return  # Nothing was captured, or an earlier release has refunded an unknown sum.
+                return  # Nothing was captured, or an unknown sum was refunded.
             assert 0 <= amount <= before.amount, "no more is returned than was captured"
 
             if (more := amount - (before.refunded or 0)) > 0:
@@ -252,15 +247,14 @@ class PrepaidCards:
         found = await self._journal.notes(BALANCE_NOTE + number)
         if not found:
             raise InputError(f"no card has the number {number}: see tangleway kiosk cards")
-        if len(found) > 1:  # Earlier releases have not avoided that.
+        if len(found) > 1:  # Cards that were carried over may share a number.
             raise InputError(f"several cards have the number {number}: name the card's code")
         return next(iter(found)).removeprefix(BALANCE_NOTE)
 
     async def book(self) -> CardBook:
         """Return all cards and bookings."""
-        async with self._changing() as change:
-            notes = await self._journal.notes(*BOOK_NOTES)
-        return CardBook.of(notes, now_us=change.now_us)
+        async with self._lock:
+            return CardBook.of(await self._journal.notes(*BOOK_NOTES))
 
     async def set_blocked(self, card: str, *, is_blocked: bool, by: str, reason: str = "") -> None:
         """Block or unblock a card. Sales that hold its money already are still paid."""
@@ -316,7 +310,7 @@ class PrepaidCards:
     async def correct(self, *, by: str, reason: str) -> int:
         """Book the difference in the book's sum as spent, and return it. [base units]"""
         async with self._changing() as change:
-            book = CardBook.of(await self._journal.notes(*BOOK_NOTES), now_us=change.now_us)
+            book = CardBook.of(await self._journal.notes(*BOOK_NOTES))
             if not (difference := book.totals.difference):
                 raise InputError("the sum of the cards holds: there is nothing to correct")
             change.book(BookingKind.CORRECTED, "", difference, by=by, reason=reason)
@@ -328,10 +322,6 @@ class PrepaidCards:
     async def _changing(self) -> AsyncIterator[_Change]:
         """Collect changes during a block, and save all at its end, or none after an error."""
         async with self._lock:
-            if not self._is_migrated:
-                await self._save(await self._migration())
-                self._is_migrated = True
-
             change = _Change(self._clock.now_us())
             yield change
             await self._save(change)
@@ -344,24 +334,6 @@ class PrepaidCards:
             change.set(BOOKING_COUNT_NOTE, count + len(change.bookings))
         if change.notes:
             await self._journal.note_all(change.notes)
-
-    async def _migration(self) -> _Change:
-        """Return the change that enters the cards of earlier releases in the book."""
-        change = _Change(self._clock.now_us())
-        notes = await self._journal.notes(BALANCE_NOTE, CARD_NOTE, RESERVATION_NOTE)
-        change.bookings = carry_overs(notes, change.now_us)
-        for booking in change.bookings:
-            change.set(CARD_NOTE + booking.card, Card())
-
-        joined = await self._journal.notes(RELEASED_JOINED_NOTE)
-        for into in map(bytes.decode, joined.values()):  # See `_join`.
-            change.set(CARD_NOTE + into, replace(await self._card(into), joined_to=""))
-        for name, into_text in joined.items():
-            card = name.removeprefix(RELEASED_JOINED_NOTE)
-            moved = replace(await self._card(card), joined_to=into_text.decode())
-            change.set(CARD_NOTE + card, moved)
-            change.notes[name] = None
-        return change
 
     async def _join(self, change: _Change, card: str, into: str, **texts: str) -> int:
         moved = await self._balances.get(card) or 0

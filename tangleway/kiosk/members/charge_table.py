@@ -76,7 +76,7 @@ class MemberCharges:
         row = CHARGES.c
         is_refund = row.sale.startswith(f"{charge.sale}/", autoescape=True)
         later = await self._sum(row.refunded, row.member == charge.member, is_refund)
-        return charge.refunded + later  # An earlier release kept them in the purchase's row.
+        return charge.refunded + later  # The purchase's own row may have refunds, too.
 
     async def close(self, charge: MemberCharge, *, left: int) -> None:
         """Save an ended charge, and lower what the member's others can cost to what is `left`."""

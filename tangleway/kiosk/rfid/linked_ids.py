@@ -11,7 +11,6 @@ share the daily limit of each link. A link lasts a year, unless its payer renews
 """
 
 import asyncio
-import datetime as dt
 import hmac
 import re
 from collections.abc import Awaitable, Callable, Iterable
@@ -43,48 +42,19 @@ class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
     """The most that the id may spend in a day, by prepaid card. [base units]"""
     is_car: bool | None = None
     """Whether it was read from a car, not from a card; None if that is unknown."""
-    until_us: dict[str, int] | None = None
-    """When each link ends, by prepaid card; None in earlier versions. Use `ends_us`. [µs since the
-    Unix epoch]"""
-
-    # Only earlier versions have set these.
-    daily_limit: int = 0
-    """The limit of each card that `limits` does not name. [base units]"""
-    is_shared: bool = False
-    """Whether several people have linked their cars with this id."""
-    day: int = 0
-    """The day to which `spent` belongs. [days since 1970]"""
-    spent: dict[str, int] = {}
-    """The counted amounts of that day, by the sale's number. [base units]"""
-    earlier: dict[int, dict[str, int]] = {}
-    """The same for other days, by day."""
-
-    def limit_of(self, payer: str) -> int:
-        """Return the most that the id may spend from a prepaid card in a day. [base units]"""
-        return self.limits.get(payer, self.daily_limit)
-
-    def ends_us(self, now_us: int) -> dict[str, int]:
-        """Return when the links end, by prepaid card. [µs since the Unix epoch]
-
-        In earlier versions, an id that several people had linked paid for none of them. Such links
-        count as expired, so that each payer decides whether to renew theirs.
-        """
-        if self.until_us is not None:
-            return self.until_us
-        is_valid = len(self.payers) == 1 and not self.is_shared
-        return dict.fromkeys(self.payers, now_us + LINK_KEPT_US if is_valid else now_us)
+    until_us: dict[str, int] = {}
+    """When each link ends, by prepaid card. [µs since the Unix epoch]"""
 
     def valid_payers(self, now_us: int) -> list[str]:
         """Return the payers whose links have not expired, the oldest link first."""
-        ends_us = self.ends_us(now_us)
-        return [payer for payer in self.payers if now_us < ends_us[payer]]
+        return [payer for payer in self.payers if now_us < self.until_us[payer]]
 
     def renewed(self, payer: str, now_us: int) -> Self:
         """Return this entry with a link that lasts a year from now. A new link comes last."""
         return msgspec.structs.replace(
             self,
             payers=tuple(dict.fromkeys((*self.payers, payer))),
-            until_us=self.ends_us(now_us) | {payer: now_us + LINK_KEPT_US},
+            until_us=self.until_us | {payer: now_us + LINK_KEPT_US},
         )
 
     def without(self, payer: str) -> Self:
@@ -93,8 +63,8 @@ class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
         return msgspec.structs.replace(
             self,
             payers=tuple(others),
-            limits={card: self.limit_of(card) for card in others},
-            until_us=self.until_us and {card: self.until_us[card] for card in others},
+            limits={card: self.limits[card] for card in others},
+            until_us={card: self.until_us[card] for card in others},
         )
 
 
@@ -140,13 +110,12 @@ class LinkedIds:
         id_hash = self.hash_of(token)
         as_written = self._hash(token.strip().upper())
         if id_hash != as_written and (old := await self._notes.get(as_written)) is not None:
-            now_us = self._clock.now_us()
             new = await self._notes.get(id_hash) or old
             joined = msgspec.structs.replace(
                 new,
                 payers=tuple(dict.fromkeys((*old.payers, *new.payers))),
-                limits={card: each.limit_of(card) for each in (old, new) for card in each.payers},
-                until_us=old.ends_us(now_us) | new.ends_us(now_us),
+                limits=old.limits | new.limits,
+                until_us=old.until_us | new.until_us,
             )
             moved = self._notes.change(id_hash, joined) | self._notes.change(as_written, None)
             await self._journal.note_all(moved)
@@ -240,9 +209,7 @@ class LinkedIds:
         if any(on_account.values()) or (linked := await self._notes.get(id_hash)) is None:
             return on_account
         return {
-            payer: max(
-                0, linked.limit_of(payer) - sum(self._spent(id_hash, linked, payer).values())
-            )
+            payer: max(0, linked.limits[payer] - sum(self._spent(id_hash, payer).values()))
             for payer in linked.valid_payers(self._clock.now_us())
         }
 
@@ -260,18 +227,13 @@ class LinkedIds:
         id_hash = self.hash_of(token)
         payer, _ = await self.payer_of(token)
         linked = await self._notes.get(id_hash)
-        return {} if linked is None else self._spent(id_hash, linked, payer)
+        return {} if linked is None else self._spent(id_hash, payer)
 
-    def _spent(self, id_hash: str, linked: LinkedId, payer: str) -> dict[str, int]:
+    def _spent(self, id_hash: str, payer: str) -> dict[str, int]:
         sales = self._spending_of(id_hash, payer)
-        today = self._today()
-        counted = linked.spent if linked.day == today else linked.earlier.get(today, {})
-        return counted | {each.number: each.amount for each in sales if self.days_ago(each) == 0}
+        return {each.number: each.amount for each in sales if self.days_ago(each) == 0}
 
     def days_ago(self, sale: Spending) -> int:
         """Return how many local midnights have passed since a sale began."""
         zone = self._zone or sale.zone
         return (local_date(self._clock.now_us(), zone) - local_date(sale.began_us, zone)).days
-
-    def _today(self) -> int:
-        return (local_date(self._clock.now_us(), self._zone) - dt.date(1970, 1, 1)).days

@@ -178,10 +178,10 @@ class LinkPages:
             so_far = 0 if live is None or live.progress is None else live.progress.cost
             spent[self._ids.days_ago(each)] += each.amount if live is None else so_far
 
-        expires_us = link.ends_us(now_us)[form.card]
+        expires_us = link.until_us[form.card]
         return ShownLink(
             is_car=link.is_car,
-            daily_limit=link.limit_of(form.card),
+            daily_limit=link.limits[form.card],
             spent_today=spent[0],
             spent=sum(amount for ago, amount in spent.items() if ago < days),
             days=days,

@@ -236,7 +236,7 @@ class Watcher:
 
         Raises:
             NodeSilentError: The node did not answer in time.
-            RequestRefusedError: The node is of a release without this question.
+            RequestRefusedError: The node does not know this question.
         """
         reply, frames = await self._ask(Operators, lambda number: AskOperators(request=number))
         return reply.operators, b"".join(frames)

@@ -177,7 +177,7 @@ class LocalLog(DatabaseLog):
     async def _free_space(self, dropped_bytes: int) -> None:
         """Remove free pages from the file, in small steps.
 
-        A file from an older release does not support this, so it is rewritten once first.
+        A file that does not support this is rewritten once first.
         """
         self._check_writable()
         try:

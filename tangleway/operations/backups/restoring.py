@@ -214,7 +214,7 @@ class BackupRestore:
         draft.file.parent.rmdir()
 
     def _has_no_book_yet(self, journal: Item) -> bool:
-        """Return whether a site or kiosk of an earlier release was copied before it had a book."""
+        """Return whether a site or kiosk was copied before it had a book."""
         verbs = {each.verb for each in self._manifest.programs if journal in each.items}
         book = ReceiptBook(self._target_of(journal.path).with_name(RECEIPTS))
         is_issuer = not verbs.isdisjoint({"site", "kiosk"})

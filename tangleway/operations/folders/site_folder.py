@@ -79,7 +79,7 @@ def site_folder(settings_file: Path) -> Path | None:
     if has_own_files or not seller.name:
         return None
 
-    # Earlier releases saved no note.
+    # No note names the folder.
     usual = [default_folder(verb, seller.name) for verb in AGENT_PROGRAMS]
     if found := next(filter(is_site_folder, usual), None):
         return found

@@ -117,7 +117,7 @@ def moved_node(
         return {}
     if str(own.get("node_key")).lower() != invitation.trusted.log.public_key.hex():
         return {}
-    # The invitation may have been copied into the folder, or saved by an earlier release.
+    # The invitation in the folder may be newer than the settings.
     reached = {each.node for each in SavedNetwork.read(data).operators}
     is_left_behind = own.get("endpoint") in reached and endpoint not in reached
     if not (is_left_behind or _has_new_address(config.parent, invitation)):

@@ -142,7 +142,7 @@ def write_invitation(
     policy = read_policy(inner / POLICY)
 
     earlier = Invitation.in_folder(outer) or Invitation.in_folder(inner)
-    if earlier is None:  # The operator of an earlier release's network runs its broker.
+    if earlier is None:  # The network's only operator runs its broker.
         broker = usual_broker(outer, network.node.endpoint)
         known = [OperatorAddress(name=network.name, node=network.node.endpoint, broker=broker)]
     else:

@@ -1,8 +1,5 @@
 """The tables of a book of receipts, and the connection to its SQLite file.
 
-A book of an earlier release lacks tables and columns. It is read as it is, and gets them with the
-first change.
-
 A sale's key and its refunded sum identify a document, but a correction lowers that sum again. So an
 *amendment*, which is a correction or any later document of its sale, is stored under a key of its
 own. It has no sessions, so that these lead only to the sale's key.
@@ -11,36 +8,34 @@ own. It has no sessions, so that these lead only to the sale's key.
 import sqlite3
 import weakref
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
-from typing import Any
 from urllib.parse import quote
 
 import msgspec
 from sqlalchemy import (
-    ColumnElement,
     Connection,
     Index,
-    Label,
     UniqueConstraint,
-    func,
-    inspect,
-    literal,
-    null,
 )
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import registry
 from sqlalchemy.pool import QueuePool
 from sqlmodel import Field, SQLModel, create_engine
 
-from ledger_core import UnavailableError
+from ledger_core import InputError, UnavailableError
 from tangleway.basics.private_files import make_private
+from tangleway.runtime.bulk_reading import sqlite_of
+from tangleway.upgrades.books import (
+    BOOK_FORMAT,
+    allow_series,
+    book_format,
+    convert_book,
+    shown_converted_book,
+)
 
 BUSY_S = 10.0
 """How long to wait for another program that uses the book. [s]"""
-
-_LATER_COLUMNS = ("vehicle_class", "provider_id", "reason", "amends")
-"""The optional texts of a document, which an earlier release's book may lack."""
 
 
 class _Row(SQLModel, registry=registry()):
@@ -50,7 +45,7 @@ class _Row(SQLModel, registry=registry()):
 class _DocumentRow(_Row, table=True):
     """The fields of a `SaleDocument` and its `content`; lists are JSON.
 
-    Three columns are stored under the names that they had in earlier releases.
+    Three columns have other names in the file.
     """
 
     __tablename__ = "document"
@@ -62,7 +57,6 @@ class _DocumentRow(_Row, table=True):
     row_order: int = Field(
         primary_key=True, sa_column_kwargs={"name": "running_number", "key": "row_order"}
     )
-    """In a book without series, this is also the running number."""
     receipt_id: str = Field(sa_column_kwargs={"name": "id", "key": "receipt_id"})
     sale: str
     refunded: int
@@ -146,11 +140,17 @@ class BookDatabase:
         return self._file.is_file() and self._file.stat().st_size > 0
 
     @contextmanager
-    def transaction(self, *, may_write: bool = False) -> Iterator[Connection]:
-        """Use the file during a block; the first writer creates it.
+    def transaction(
+        self, *, may_write: bool = False, only_series: bool = False
+    ) -> Iterator[Connection]:
+        """Use the file in today's format during a block; the first writer creates or converts it.
+
+        Args:
+            only_series: Whether the writer only adds a series. The file then keeps its format.
 
         Raises:
             UnavailableError: The file is lost, damaged, locked or cannot be written.
+            InputError: A newer program has written it.
         """
         if self._has_existed and not self.exists():  # A new one would repeat its numbers.
             raise UnavailableError(
@@ -165,64 +165,44 @@ class BookDatabase:
                 self.close()
                 self._inode = inode
             with self._engine.begin() as connection:
+                self._refuse_newer(connection)
                 if may_write:
-                    _begin_writing(connection)
-                yield connection
+                    _begin_writing(connection, only_series=only_series)
+                with nullcontext() if may_write else _reading(connection):
+                    yield connection
             self._has_existed = True
-        except (DBAPIError, OSError, msgspec.MsgspecError) as error:
+        except (DBAPIError, sqlite3.Error, OSError, msgspec.MsgspecError) as error:
             self.close()
             cause = getattr(error, "orig", None) or getattr(error, "strerror", None) or error
             raise UnavailableError(
                 f"cannot use the book of receipts {self._file} ({cause}): check the file, its"
                 " folder and the disk, or restore it"
             ) from error
-        except BaseException:
-            self.close()  # A migration may have been rolled back.
-            raise
 
     def close(self) -> None:
         self._engine.dispose()
 
-
-def document_columns(file: Connection) -> dict[str, Label[Any]]:
-    """Return the columns of a document by their attributes, also for an earlier release's book."""
-    row = DOCUMENTS.c
-    columns: dict[str, ColumnElement[Any]] = dict(row.items())
-    if inspect(file).has_table(SERIES.name):
-        columns["running_number"] = func.coalesce(row.running_number, row.row_order)
-    else:
-        columns |= {"running_number": row.row_order, "series": literal(""), "member": literal("")}
-    columns |= {name: null() for name in _missing_columns(file)}
-    return {name: column.label(name) for name, column in columns.items()}
+    def _refuse_newer(self, connection: Connection) -> None:
+        if (number := book_format(sqlite_of(connection))) > BOOK_FORMAT:
+            raise InputError(
+                f"{self._file}: a newer program has written this book of receipts (version"
+                f" {number}, this one supports {BOOK_FORMAT}): use that program"
+            )
 
 
-def _missing_columns(file: Connection) -> list[str]:
-    columns = file.exec_driver_sql("SELECT name FROM pragma_table_info('document')")
-    present = set(columns.scalars().all())
-    return [name for name in _LATER_COLUMNS if name not in present]
+@contextmanager
+def _reading(connection: Connection) -> Iterator[None]:
+    file = sqlite_of(connection)
+    with shown_converted_book(file) if book_format(file) < BOOK_FORMAT else nullcontext():
+        yield
 
 
-def _begin_writing(file: Connection) -> None:
-    """Lock the file. Migrate it the first time, and after another program has written to it."""
-    file.exec_driver_sql("BEGIN IMMEDIATE")
-    version = file.exec_driver_sql("PRAGMA data_version").scalar()
-    if file.info.get("migrated_version") != version:
-        _migrate(file)
-        file.info["migrated_version"] = version
-
-
-def _migrate(file: Connection) -> None:
-    """Create the tables and columns that a book lacks."""
-    tables = inspect(file).get_table_names()
-    if SERIES.name not in tables:
-        if DOCUMENTS.name in tables:
-            file.exec_driver_sql("ALTER TABLE document ADD series VARCHAR NOT NULL DEFAULT ''")
-            file.exec_driver_sql("ALTER TABLE document ADD number INTEGER")
-            file.exec_driver_sql("ALTER TABLE document ADD member VARCHAR")
-            file.exec_driver_sql("CREATE INDEX by_number ON document (series, number)")
-        _Row.metadata.create_all(file)
-    for name in _missing_columns(file):
-        file.exec_driver_sql(f"ALTER TABLE document ADD {name} VARCHAR")
-    file.exec_driver_sql("CREATE INDEX IF NOT EXISTS ix_document_amends ON document (amends)")
-    released = DOCUMENTS.update().filter_by(series="", running_number=None)
-    file.execute(released.values(running_number=DOCUMENTS.c.row_order))
+def _begin_writing(connection: Connection, *, only_series: bool) -> None:
+    """Lock the file, and create or convert its tables."""
+    connection.exec_driver_sql("BEGIN IMMEDIATE")
+    file = sqlite_of(connection)
+    if book_format(file) < BOOK_FORMAT:
+        (allow_series if only_series else convert_book)(file)
+    elif not file.execute("PRAGMA user_version").fetchone()[0]:
+        _Row.metadata.create_all(connection)
+        file.execute(f"PRAGMA user_version = {BOOK_FORMAT}")

@@ -55,7 +55,7 @@ def require_book(book: ReceiptBook, noted: Sequence[ReceiptBook]) -> None:
 def join_books(
     book: ReceiptBook, *, noted: Sequence[ReceiptBook], folders: Sequence[Path], now_us: int
 ) -> None:
-    """Let a book continue the `noted` ones, and those that earlier releases left in some folders.
+    """Let a book continue the `noted` ones, and those in some other folders.
 
     Raises:
         MissingFileError: See `require_book`.

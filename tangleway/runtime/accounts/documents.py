@@ -44,7 +44,7 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
     """The provider's id of a payment by bank card."""
     card: str = ""
     member: str = ""
-    """The member on whose bill it is; earlier releases kept that only in the kiosk's journal."""
+    """The member on whose bill it is. If it is empty, the kiosk's journal may still name one."""
     refunded: int = 0
     """All refunds of the sale up to this credit note; 0 for the receipt. [base units]"""
     running_number: int = 0
@@ -52,7 +52,7 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
     series: str = ""
     """The prefix of its number; empty for the first series."""
     provider_id: str = ""
-    """The provider's id of the refund or dispute that it books. Up to 0.11.0, there was none."""
+    """The provider's id of the refund or dispute that it books, if that is known."""
     reason: str = ""
     """Why a bank's money has moved, for staff; empty if the kiosk has ordered that."""
     is_amendment: bool = False

@@ -43,7 +43,6 @@ from tangleway.runtime.accounts.book_database import (
     SERIES,
     TAXES,
     BookDatabase,
-    document_columns,
 )
 from tangleway.runtime.accounts.documents import (
     TEST_CARD,
@@ -62,6 +61,8 @@ SERIES_LETTERS = "BCDFGHJKLMNPQRSTVWXZ"
 
 ROWS_AT_ONCE = 500
 """Number of rows that are fetched in one step, so that a year of them never waits in memory."""
+
+_WHOLE_ROWS = select(*(column.label(name) for name, column in DOCUMENTS.c.items()))
 
 _KINDS = {str(each): each for each in ElementKind}
 
@@ -142,12 +143,12 @@ class ReceiptBook:
         return self._read((" " + DOCUMENTS.c.sessions).contains(f" {beginning}", autoescape=True))
 
     def with_number(self, number: int, *, series: str = "") -> list[SaleDocument]:
-        """Return the documents with a number. Earlier releases may have given it twice."""
+        """Return the documents with a number. Books that were joined may both have it."""
         if not self.exists():
             return []
+        row = DOCUMENTS.c
         with self._database.transaction() as file:
-            row = document_columns(file)
-            return _select(file, (row["series"] == series) & (row["running_number"] == number))
+            return _select(file, (row.series == series) & (row.running_number == number))
 
     def with_dates(self, times_us: range) -> list[SaleDocument]:
         """Return the documents of all sales that have one in a period. [µs since 1970]"""
@@ -159,10 +160,9 @@ class ReceiptBook:
         if not self.exists():
             return []
         with self._database.transaction() as file:
-            row = document_columns(file)
             is_recent = DOCUMENTS.c.dated_us >= since_us
             has_table = inspect(file).has_table(DOCUMENTS.name)
-            return _of_sales(file, is_recent & (row["provider_id"] != "")) if has_table else []
+            return _of_sales(file, is_recent & (DOCUMENTS.c.provider_id != "")) if has_table else []
 
     def sales_by_session(self) -> dict[str, str]:
         """Return the key of the sale for each session that has a receipt."""
@@ -207,7 +207,7 @@ class ReceiptBook:
     def begin_series(self, *, now_us: int, prefix: str = "") -> str:
         """Number all further documents from 1, after a prefix, by default a new one; return it."""
         prefix = prefix or _new_prefix(now_us)
-        with self._database.transaction(may_write=True) as file:
+        with self._database.transaction(may_write=True, only_series=True) as file:
             latest_us = file.execute(select(func.max(SERIES.c.since_us))).scalar() or 0
             since_us = max(now_us, latest_us + 1)  # The clock of a new machine may be behind.
             file.execute(insert(SERIES).values(prefix=prefix, since_us=since_us))
@@ -256,7 +256,7 @@ class ReceiptBook:
         if not self.exists():
             return set()
         with self._database.transaction() as file:
-            rows = file.execute(select(*document_columns(file).values()))
+            rows = file.execute(_WHOLE_ROWS)
             return {(row.sale, row.refunded, row.series, row.running_number) for row in rows}
 
     def _rows(self, table: Table, *columns: str) -> Sequence[Row[Any]]:
@@ -279,7 +279,7 @@ def _rows_of(file: Connection, table: Table, *columns: str) -> Sequence[Row[Any]
 
 def _of_sales(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocument]:
     """Return all documents of the sales that have one which meets a condition."""
-    amends = document_columns(file)["amends"]
+    amends = DOCUMENTS.c.amends
     sales = select(func.coalesce(amends, DOCUMENTS.c.sale)).where(condition)
     documents = _select(file, DOCUMENTS.c.sale.in_(sales) | amends.in_(sales))
 
@@ -300,8 +300,7 @@ def _stored_key(document: SaleDocument) -> str:
 
 
 def _select(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocument]:
-    whole_rows = select(*document_columns(file).values())
-    rows = file.execute(whole_rows.where(condition).order_by(DOCUMENTS.c.row_order))
+    rows = file.execute(_WHOLE_ROWS.where(condition).order_by(DOCUMENTS.c.row_order))
     names = list(rows.keys())  # A row's own attributes are much slower.
     batches = rows.partitions(ROWS_AT_ONCE)
     return [

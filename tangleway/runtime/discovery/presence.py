@@ -54,8 +54,7 @@ class AgentState(msgspec.Struct, frozen=True, kw_only=True):
     status: str = ""
     """A short text about the agent's current activity."""
     ended: bool = False
-    """Whether the agent has ended normally. Always false in a last will, and in messages from older
-    versions."""
+    """Whether the agent has ended normally. Always false in a last will."""
     position_m: tuple[float, float] | msgspec.UnsetType = msgspec.UNSET
     """A seller's position, so that buyers need not read the adverts of sellers far away. It is
     optional, and a shop without a place has none. [m]"""

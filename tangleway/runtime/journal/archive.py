@@ -44,7 +44,7 @@ class ArchivingJournal(Protocol):
         """Archive a dialogue in one transaction; a later `save` undoes that."""
 
     async def release_space(self) -> None:
-        """Return the free space in an earlier version's file to the disk.
+        """Return the free space to the disk, if the file does not do that by itself.
 
         This rewrites the file once, and saves wait for that. Afterwards, the file shrinks by
         itself, like a new journal.

@@ -48,9 +48,11 @@ from sqlmodel import create_engine
 
 from tangleway.basics.private_files import make_private, narrow
 from tangleway.negotiation import State
-from tangleway.runtime.bulk_reading import rows_at_once
+from tangleway.runtime.bulk_reading import rows_at_once, sqlite_of
+from tangleway.runtime.clock import SystemClock
 from tangleway.runtime.errors import (
     JournalDamagedError,
+    JournalInUseError,
     JournalUnavailableError,
     JournalVersionError,
 )
@@ -88,6 +90,12 @@ from tangleway.runtime.journal.tables import (
     table_of,
     upsert,
     vouchers_of,
+)
+from tangleway.upgrades.journals import (
+    JOURNAL_FORMAT,
+    convert_journal,
+    journal_format,
+    show_converted_journal,
 )
 
 _T = TypeVar("_T")
@@ -210,9 +218,36 @@ def damaged(path: Path) -> str:
     )
 
 
-VERSION = 3
-"""Version of the tables; files of later versions are refused, earlier ones can still be read. Since
-version 2, a dialogue's `snapshot` lacks the chunks of its bill. Version 3 has added archives."""
+def needs_conversion(file: sqlite3.Connection, path: Path) -> bool:
+    """Return whether a journal lacks today's format; one that is being created does not.
+
+    Raises:
+        JournalVersionError: The journal was written by a newer program.
+    """
+    number = journal_format(file)
+    if number > JOURNAL_FORMAT:
+        raise JournalVersionError(
+            f"{path}: a newer program has written this journal (version {number},"
+            f" this one supports {JOURNAL_FORMAT}): use that program, or name another journal"
+        )
+    return 0 < number < JOURNAL_FORMAT
+
+
+def open_to_read(engine: Engine, path: Path) -> Connection:
+    """Connect to a journal, and see it in today's format without changing it.
+
+    Raises:
+        JournalUnavailableError: The journal is missing or cannot be read.
+        JournalDamagedError: The journal is damaged.
+        JournalVersionError: The journal was written by a newer program.
+    """
+    with converted_errors(path), contextlib.ExitStack() as stack:
+        connection = stack.enter_context(engine.connect())
+        if needs_conversion(file := sqlite_of(connection), path):
+            show_converted_journal(file, now_us=SystemClock().now_us())
+        stack.pop_all()
+    return connection
+
 
 Work: TypeAlias = Callable[[Connection], Any]
 """Reads or writes the journal. Several of these can share a transaction. If one of them fails, the
@@ -240,7 +275,7 @@ class SqlJournal:
 
     @classmethod
     async def open(cls, path: str | Path, *, is_story: bool = False) -> Self:
-        """Open a journal, or create it.
+        """Open a journal and convert it to today's format, or create it.
 
         Args:
             path: The file.
@@ -417,7 +452,7 @@ class SqlJournal:
         await self._transact(lambda file: archive_dialogue(file, dialogue))
 
     async def release_space(self) -> None:
-        """Return the free space in an earlier version's file to the disk; saves wait for that."""
+        """Let the file return its free space to the disk from now on; saves wait for that."""
         await self._run(self._vacuum_once)
 
     async def close(self) -> None:
@@ -520,19 +555,26 @@ class SqlJournal:
             is_large = self._path.stat().st_size > SIZE_CHECKED_AT_START_MAX
             if not is_large and not is_consistent(connection):
                 raise JournalDamagedError(damaged(self._path))
-            version = int(connection.execute(text("PRAGMA user_version")).scalar() or 0)
-            if version > VERSION:
-                raise JournalVersionError(
-                    f"{self._path}: a newer program has written this journal (version {version},"
-                    f" this one supports {VERSION}): use that program, or name another journal"
-                )
+            if needs_conversion(file := sqlite_of(connection), self._path):
+                self._convert(file)
 
             METADATA.create_all(connection)
             for index in INDEXES:
                 index.create(connection, checkfirst=True)
-            connection.execute(text(f"PRAGMA user_version = {VERSION}"))
+            connection.execute(text(f"PRAGMA user_version = {JOURNAL_FORMAT}"))
         if is_large:
             self._check.start()
+
+    def _convert(self, file: sqlite3.Connection) -> None:
+        try:
+            convert_journal(file, now_us=SystemClock().now_us())
+        except sqlite3.OperationalError as error:
+            if error.sqlite_errorcode != sqlite3.SQLITE_BUSY:
+                raise
+            raise JournalInUseError(
+                f"{self._path}: cannot convert the journal while another program has it open: stop"
+                " that program, or wait for its end, then start again"
+            ) from error
 
     def _vacuum_once(self) -> None:
         with self._transaction() as connection:  # SQLite begins none for these statements.
@@ -599,8 +641,7 @@ class _BackgroundDamageCheck:
         engine = open_engine(self._path, read_only=True)
         try:
             with converted_errors(self._path), engine.connect() as connection:
-                file = connection.connection.driver_connection
-                assert isinstance(file, sqlite3.Connection), "the journal is in SQLite"
+                file = sqlite_of(connection)
                 file.set_progress_handler(self._is_stopped.is_set, STEPS_BETWEEN_LOOKS)
                 for table in METADATA.sorted_tables:
                     if self._is_stopped.is_set():
@@ -626,7 +667,7 @@ def read_sessions(path: str | Path) -> list[Entry]:
     """
     engine = open_engine(Path(path), read_only=True)
     try:
-        with converted_errors(Path(path)), engine.connect() as connection:
+        with converted_errors(Path(path)), open_to_read(engine, Path(path)) as connection:
             return entries(connection)
     finally:
         engine.dispose()

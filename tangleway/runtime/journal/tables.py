@@ -197,8 +197,7 @@ INDEXES = (
     _ended_index("dialogue_unsold", IS_UNSOLD),
     _partner_index(),
 )
-"""Database indexes that were added after the first version of the journal. A journal without them
-gets them when it is opened."""
+"""The partial indexes of the dialogues. A journal without them gets them when it is opened."""
 
 
 BILL = """(

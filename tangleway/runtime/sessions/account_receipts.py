@@ -1,7 +1,7 @@
 """Issues a seller's receipts and credit notes for sales to accounts, such as cars.
 
 A receipt is issued as soon as the ledger has the payment, so that the closing message can name it.
-Whatever that misses, because of a crash or an earlier release, is issued in the background. The
+Whatever that misses, for example because of a crash, is issued in the background. The
 payments of a stay wait until the car has left, and get one receipt. The site's kiosk issues the
 documents of its own purchases into the same book.
 """

@@ -117,7 +117,7 @@ class SellerSockets:
         except EndpointError:
             if settings.public_endpoint or _joined_node(self._runtime) is None:
                 raise
-            # Up to release 0.3.0, `--join` wrote the address of that day into the settings.
+            # The settings may name an address that this machine no longer has.
             endpoint = await self._at_present_address(settings.listen)
             socket = await listen_as_before(self._runtime, endpoint)
         self._add(NETWORK, socket)

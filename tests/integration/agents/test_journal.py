@@ -17,7 +17,6 @@ from sqlalchemy import Connection, event
 from tangleway.runtime.errors import (
     JournalDamagedError,
     JournalUnavailableError,
-    JournalVersionError,
 )
 from tangleway.runtime.journal import sql_journal
 from tangleway.runtime.journal.archive import stream_sales
@@ -264,14 +263,6 @@ async def test_row_with_invalid_json_raises_a_damage_error(path: Path) -> None:
         connection.execute("UPDATE dialogue SET agreed = '{'")
     with pytest.raises(JournalDamagedError, match="the journal is damaged"):
         read_sessions(path)
-
-
-async def test_journal_of_a_newer_schema_version_is_refused(path: Path) -> None:
-    await (await SqlJournal.open(path)).close()
-    with closing(sqlite3.connect(path)) as connection, connection:
-        connection.execute("PRAGMA user_version = 4")
-    with pytest.raises(JournalVersionError, match="version 4, this one supports 3"):
-        await SqlJournal.open(path)
 
 
 async def test_failed_save_is_rolled_back_and_the_journal_stays_usable(path: Path) -> None:

@@ -46,7 +46,6 @@ from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.market.appraisal import stay_cost_max
 from vehicle_agent.simulated.node_outage import is_node_offline
 from vehicle_agent.simulated.promises import promise_of
-from vehicle_agent.simulated.released_notes import adopt_promises
 
 SEEK_S = 5.0
 """How long a car waits for the advert of its car park. [real s]"""
@@ -214,7 +213,6 @@ class ParkingStays:
         Args:
             resumed: The dialogues that this run of the agent has reopened.
         """
-        await adopt_promises(self._runtime)
         for debt in await self._runtime.debts.open(DebtKind.PROMISE):
             self._car.report("paying for a parking session")
             record = debt.read_details(VisitRecord)

@@ -23,6 +23,7 @@ from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import BuyerSession
 from tangleway.runtime.places.access import PlaceAccess
 from tests.support.dialogues.bought import bought
+from tests.support.old_journals import convert_all
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.tasks import town_of
 from tests.support.town.town import GRANT, Town
@@ -92,6 +93,7 @@ async def test_interrupted_purchase_saved_by_an_earlier_release_is_resumed(town:
             await buyer.forget()
             await buyer.runtime.journal.note("purchase", msgspec.json.encode(saved))
             raise CrashError
+        await convert_all(town)
         async with anna(town) as buyer:
             earlier = await buyer.take_up()
 

@@ -3,13 +3,15 @@
 import msgspec
 from structlog import get_logger
 
+from charger_agent.devices import PrefixedNotes
 from charger_agent.drivers import MemoryNotes
 from charger_agent.drivers.ocpp.learned_quirks import NOTE, LearnedQuirksStore
 from charger_agent.drivers.ocpp.limits.limit_ways import WAYS, Dated, LimitWay
 from charger_agent.drivers.ocpp.v16.transaction_book import TransactionBook
 from charger_agent.drivers.ocpp.v201.transaction_events import OpenTransactions
-from tangleway.runtime import SystemClock
+from tangleway.runtime import MemoryJournal, SystemClock
 from tests.support.ocpp.socket_point import NOW, TOKEN, open_driver, point_at
+from tests.support.old_journals import convert
 
 NUMBER = 222_163_206
 
@@ -72,20 +74,23 @@ async def test_stored_message_for_the_upstream_csms_is_still_queued_after_a_rest
         )
 
 
+async def converted_quirks(**saved):
+    journal = MemoryJournal()
+    await journal.note(f"driver/{NOTE}CP1", msgspec.msgpack.encode(saved))
+    quirks = LearnedQuirksStore(
+        "CP1", notes=PrefixedNotes(await convert(journal)), log=get_logger()
+    )
+    await quirks.load("")
+    return quirks
+
+
 async def test_stored_note_that_a_station_refuses_limits_counts_only_if_whole_amperes_failed_too():
-    notes = MemoryNotes()
     for is_proved in (False, True):
-        before, after = (LearnedQuirksStore("CP1", notes=notes, log=get_logger()) for _ in range(2))
-        await before.learn(takes_no_limits=True, refuses_whole_amperes=is_proved)
-        await after.load("")
-        assert after.known.takes_no_limits is is_proved
+        quirks = await converted_quirks(takes_no_limits=True, refuses_whole_amperes=is_proved)
+        assert quirks.known.takes_no_limits is is_proved
 
 
 async def test_limit_format_saved_without_a_unit_loads_as_the_same_format():
-    notes = MemoryNotes()
-    saved = {"way": 5, "takes_amperes": True, "obeys_late": True}
-    await notes.note(f"{NOTE}CP1", msgspec.msgpack.encode(saved))
-    quirks = LearnedQuirksStore("CP1", notes=notes, log=get_logger())
-    await quirks.load("")
+    quirks = await converted_quirks(way=5, takes_amperes=True, obeys_late=True)
     assert WAYS[quirks.known.way] == LimitWay(True, False, Dated.BY_BEGIN, "TxDefaultProfile")
     assert quirks.known.obeys_late

@@ -24,6 +24,7 @@ from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
 from tests.support.kiosk.town_kiosk import town_kiosk
+from tests.support.old_journals import convert
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
@@ -131,6 +132,7 @@ async def test_cards_of_an_earlier_release_are_carried_over(cards, journal):
             "kiosk reservation/old": b'{"card":"%s","amount":9,"fate":"refunded"}' % first.encode(),
         }
     )
+    await convert(journal)
     await cards.capture("open", 10)
     await cards.refund("old", 9)
 

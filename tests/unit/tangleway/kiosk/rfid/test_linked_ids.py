@@ -11,6 +11,7 @@ from tangleway.kiosk.rfid.link_requests import LINK_S
 from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US, LinkedIds, Spending
 from tangleway.runtime.clock import ManualClock
 from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm, read_id
+from tests.support.old_journals import convert
 
 
 @pytest.fixture
@@ -90,19 +91,19 @@ async def test_linking_a_tag_to_a_second_prepaid_card_keeps_the_first_card_as_pa
     assert await ids.payer_of(TAG) == ("", 0)
 
 
-async def test_tag_that_an_old_release_linked_to_two_cards_pays_again_once_one_is_unlinked(
-    ids, journal
+async def test_tag_that_an_old_release_linked_to_two_cards_pays_again_once_it_is_renewed(
+    ids, journal, clock
 ):
-    """One of the two unlinks it; if several cars have it, it pays only once it is renewed."""
+    """Both links count as expired, so each payer decides whether to renew theirs."""
     name = ids.hash_of(TAG)
     both = {"payers": ["anna", "ben"], "limits": {"anna": 300, "ben": 200}}
     for facts in (both, both | {"is_shared": True}):
         await journal.note(f"kiosk id/{name}", msgspec.json.encode(facts))
+        await convert(journal, now_us=clock.now_us())
         assert await ids.payer_of(TAG) == ("", 0)
         assert len((await ids.links_of("anna"))[ids.hash_of(TAG)].payers) == 2
         await ids.unlink("ben")
-        is_shared = "is_shared" in facts
-        assert await ids.payer_of(TAG) == (("", 0) if is_shared else ("anna", 300))
+        assert await ids.payer_of(TAG) == ("", 0)
         await ids.renew("anna", name)
         assert await ids.payer_of(TAG) == ("anna", 300)
 
@@ -154,7 +155,8 @@ async def test_links_that_an_earlier_version_has_saved_are_read(ids, journal, cl
     day = clock.now_us() // US_PER_DAY
     text = f'{{"payers":["anna"],"daily_limit":300,"day":{day},"spent":{{"a":100}}}}'
     await journal.note(f"kiosk id/{ids.hash_of(TAG)}", text.encode())
-    assert await ids.payer_of(TAG) == ("anna", 200)
+    await convert(journal, now_us=clock.now_us())
+    assert await ids.payer_of(TAG) == ("anna", 300)
 
 
 async def test_each_link_to_an_id_has_its_own_expiry(ids, clock):

@@ -215,11 +215,3 @@ async def test_refund_from_a_sellers_successor_key_reaches_the_card(town, is_fol
             await announce_successor(town, new_key)
             await watch_new_keys(runtime)
         assert await spent(at, card) == cost - 100
-
-
-async def test_corrupt_pending_refund_saved_by_an_earlier_release_is_logged_and_not_paid(town):
-    async with town_kiosk(town, "mill") as at:
-        await town.journals["kiosk"].note("kiosk refund due/a", b"?")
-        with capture_logs() as lines:
-            assert await spent(at, await at.card()) == 0
-    assert "cannot pass on refunds now" in [each["event"] for each in lines]

@@ -13,6 +13,7 @@ from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.sessions import buying
 from tests.support.kiosk.refunded_stays import parked_and_left, refund
 from tests.support.kiosk.town_kiosk import town_kiosk
+from tests.support.old_journals import convert_all
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town, key_of
 
@@ -152,6 +153,7 @@ async def test_pending_refund_saved_by_an_earlier_kiosk_release_reaches_the_card
                 f"kiosk refunds/{key_of('square').public_key.hex()}": b"%d" % note.position,
             }
         )
+        await convert_all(town)
         async with town_kiosk(town, "square") as at:
             while await at.cards.balance(card) != GRANT:
                 await town.clock.sleep(1)

@@ -147,6 +147,7 @@ def test_receipt_written_by_an_older_release_keeps_its_number(tmp_path: Path) ->
     with closing(sqlite3.connect(book.file)) as file, file:
         change = "UPDATE document SET number = NULL, running_number = 7 WHERE id = ?"
         file.execute(change, [first.content.number])
+        file.execute("PRAGMA user_version = 0")
 
     assert book.with_number(7) == [replace(first, running_number=7)]
     assert book.issue(draft("cd"), refunded=0, at=NOW)[0].running_number == 8
@@ -198,6 +199,7 @@ def test_old_format_book_is_read_without_migration_and_its_numbering_continues(t
     book = ReceiptBook(tmp_path)
     with closing(sqlite3.connect(book.file)) as file:
         file.executescript("DROP TABLE series; DROP TABLE tax_period; DROP INDEX by_number")
+        file.execute("PRAGMA user_version = 0")
         for column in ("series", "number", "member"):
             file.execute(f"ALTER TABLE document DROP {column}")
     content = book.file.read_bytes()

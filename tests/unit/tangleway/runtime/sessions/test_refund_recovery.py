@@ -21,6 +21,7 @@ from tangleway.runtime.sessions.refunds import (
     keep_paying_refunds,
     pay_saved_refund,
 )
+from tests.support.old_journals import convert_all
 from tests.support.patience import beside
 from tests.support.town.ended_sales import MILL, paid_tolls, refunds_of, short_charge
 from tests.support.town.shops import TOLL, gate
@@ -179,6 +180,7 @@ async def test_refund_saved_by_an_older_software_version_is_paid_although_its_se
 ):
     saved = replace(full_refund(toll), dialogue="0" * 32)
     await town.journals["gate"].note(f"refund/{saved.dialogue}", msgspec.msgpack.encode(saved))
+    await convert_all(town)
     async with refunds_of(town, gate()) as refunds, beside(keep_paying_refunds(refunds.runtime)):
         assert await still_owed(refunds) == []
     assert town.balance("anna") == GRANT

@@ -1,37 +1,20 @@
-"""Converts the journal entries of released cars, which had sums instead of visits.
+"""Reads a simulated car's progress as earlier releases have saved it.
 
-A "released car" is a car's agent in an earlier release of this software. After an update, the agent
-must continue from the journal that such a release has written. Two kinds of entries have changed:
-
-- The progress had only totals for the current charge or stay (`StepSums`). Now it has a
-  `VisitRecord`, which lists the agreements. `ProgressStore.load` converts it.
-- A *promise*, a stay that the car pays after it has left, had an entry of its own (`OwedStay`).
-  Now it is a `DebtEntry` in the book of debts. `adopt_promises` converts it.
-
-The two old structs are only read, and their fields must stay as they were saved. No converted
-order names a seller, as in all steps of an itinerary.
+That progress had only the totals of a step, and another digest of its itinerary. Both need the
+itinerary, which is in the car's settings, so they cannot be converted when the journal is opened.
+No converted order names a seller, as in all steps of an itinerary.
 """
+
+from hashlib import sha256
 
 import msgspec
 
 from tangleway.buying import CarParkStay, InterruptedPurchase, PurchaseOrder, VisitRecord
-from tangleway.runtime import DebtEntry, JournalNotes, Runtime
-from vehicle_agent.simulated.promises import promise_of
+from vehicle_agent.simulated.needs import Itinerary
 
-OWED_STAY_NOTE = "owed_stay/"
-"""Prefix of the journal key of an `OwedStay`. The id of the stay's first dialogue follows it."""
-
-
-class OwedStay(msgspec.Struct, frozen=True, kw_only=True):
-    """A promise to pay for a stay, as earlier releases have saved it."""
-
-    car_park: str
-    """Key of the car park, hexadecimal."""
-    budget: int
-    """The remaining budget. [base units]"""
-    dialogue: str = ""
-    """Id of the latest dialogue for paying the stay, hexadecimal; its cost is not subtracted from
-    `budget` yet."""
+NEW_SINCE_FIRST_RELEASE = {("stays_s", 0)}
+"""Fields of steps that the first release did not have, with their defaults. They are left out to
+compute the digest that this release gave the same itinerary."""
 
 
 class StepSums(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,21 +65,25 @@ class StepSums(msgspec.Struct, frozen=True, kw_only=True):
         )
 
 
-async def adopt_promises(runtime: Runtime) -> None:
-    """Move each saved `OwedStay` into the book of debts."""
-    await runtime.debts.adopt(
-        JournalNotes(runtime.journal, OWED_STAY_NOTE, OwedStay), _debt_of_old_promise
-    )
+def other_digests(itinerary: Itinerary) -> set[str]:
+    """Return the digests under which older releases have saved the progress of this itinerary."""
+    steps = [msgspec.to_builtins(step) for step in itinerary]
+    for step in steps:
+        for key in ("leaves_s", "seller"):  # None of these releases had them.
+            if step.get(key) is None:
+                step.pop(key, None)
+    first_release_steps = [
+        {
+            name: value
+            for name, value in step.items()
+            if (name, value) not in NEW_SINCE_FIRST_RELEASE
+        }
+        for step in steps
+    ]
+    return {sha256(msgspec.json.encode(each)).hexdigest() for each in (steps, first_release_steps)}
 
 
-def _debt_of_old_promise(entry: str, owed: OwedStay) -> DebtEntry:
-    """Return the debt for an old promise; `entry` is the id of the stay's first dialogue."""
-    return promise_of(
-        VisitRecord(
-            # An order's limit must be positive, even if the budget is used up.
-            order=PurchaseOrder(seller="", at_most=max(1, owed.budget)),
-            began_us=0,  # It was not saved.
-            agreements=(owed.dialogue,) if owed.dialogue else (),
-            stay=CarParkStay(car_park=bytes.fromhex(owed.car_park), entry=bytes.fromhex(entry)),
-        )
-    )
+def sums_in(note: bytes) -> StepSums | None:
+    """Return the totals in saved progress; None if it has the key "visit"."""
+    has_visit = "visit" in msgspec.json.decode(note, type=dict[str, msgspec.Raw])
+    return None if has_visit else msgspec.json.decode(note, type=StepSums)

@@ -1,0 +1,170 @@
+"""Journals and books are converted once and whole, and only by a program that writes them."""
+
+import os
+import random
+import signal
+import sqlite3
+from base64 import b64decode
+from contextlib import closing
+
+import msgspec
+import pytest
+
+from ledger_core import InputError
+from tangleway.runtime import (
+    JournalDamagedError,
+    JournalReader,
+    JournalUnavailableError,
+    SqlJournal,
+)
+from tangleway.runtime.accounts import ReceiptBook
+from tangleway.runtime.journal import sql_journal
+from tangleway.upgrades.books import BOOK_FORMAT
+from tangleway.upgrades.journals import JOURNAL_FORMAT, convert_journal
+from tests.released.releases import recorded
+from tests.released.stored import put_back, written
+
+NOW_US = 1_800_000_000_000_000
+KIOSK = recorded("kiosks")["quiet day at d4799dc2"]["journals"]["kiosk"]["notes"]
+
+
+@pytest.fixture
+def file(tmp_path, monkeypatch):
+    """The journal of an old kiosk, with cards, links and sales that all need a conversion."""
+    monkeypatch.setattr(sql_journal.SystemClock, "now_us", lambda _: NOW_US)
+    put_back(recorded("journals")["charge anna at d4799dc2"], file := tmp_path / "journal.db")
+    with closing(sqlite3.connect(file)) as old, old:
+        old.execute("PRAGMA journal_mode = WAL")
+        notes = [(name, b64decode(text)) for name, text in KIOSK.items()]
+        old.executemany("INSERT INTO note VALUES (?, ?)", notes)
+    return file
+
+
+async def notes_after_a_start(file):
+    journal = await SqlJournal.open(file)
+    try:
+        return await journal.notes("")
+    finally:
+        await journal.close()
+
+
+def execute(file, statement, *values):
+    with closing(sqlite3.connect(file)) as database, database:
+        return database.execute(statement, values).fetchone()
+
+
+async def test_reader_sees_the_converted_notes_and_changes_nothing(file):
+    before = file.read_bytes()
+    with JournalReader(file) as reader:
+        seen = reader.named_notes("")
+
+    assert file.read_bytes() == before
+    assert seen == await notes_after_a_start(file)
+    assert seen.keys() != KIOSK.keys()
+    assert execute(file, "PRAGMA user_version") == (JOURNAL_FORMAT,)
+
+
+def convert_until_killed(file, steps):
+    """Convert in a child that dies after some of SQLite's steps; return whether it has died."""
+    if not (child := os.fork()):
+        left = iter(range(steps))
+        try:
+            database = sqlite3.connect(file)
+            database.execute("PRAGMA cache_size = 1")  # So that changes reach the disk at once.
+            database.set_progress_handler(
+                lambda: next(left, None) is None and os.kill(os.getpid(), signal.SIGKILL), 1
+            )
+            convert_journal(database, now_us=NOW_US)
+        finally:
+            os._exit(0)
+    return os.WIFSIGNALED(os.waitpid(child, 0)[1])
+
+
+@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
+async def test_conversion_that_is_killed_at_random_points_loses_nothing(file):
+    with JournalReader(file) as reader:
+        expected = reader.named_notes("")
+    before, chance, kills, steps = written(file), random.Random(228), 0, 0
+
+    while convert_until_killed(file, steps := steps + chance.randint(1, 60)):
+        kills += 1
+        if execute(file, "PRAGMA user_version") == (JOURNAL_FORMAT,):
+            break
+        assert written(file) == before
+
+    assert kills > 20
+    assert await notes_after_a_start(file) == expected
+
+
+@pytest.mark.parametrize("name", ["refund/aa", "kiosk refund due/aa", "owed_stay/aa", "purchase"])
+async def test_damaged_debt_stops_the_conversion_and_leaves_the_journal_unchanged(file, name):
+    execute(file, "INSERT INTO note VALUES (?, ?)", name, b"{}")
+    before = written(file)
+
+    with pytest.raises(JournalDamagedError, match="restore it from a copy"):
+        await SqlJournal.open(file)
+    assert written(file) == before
+
+
+async def test_damaged_note_that_stays_in_its_place_is_left_to_its_reader(file):
+    execute(file, "INSERT INTO note VALUES ('driver/ocpp habits/CP1', ?)", b"\xc1")
+    assert (await notes_after_a_start(file))["driver/ocpp habits/CP1"] == b"\xc1"
+
+
+async def test_journal_that_another_program_has_open_is_not_converted(file, monkeypatch):
+    monkeypatch.setattr(sql_journal, "BUSY_S", 0.01)
+    before = written(file)
+    with closing(sqlite3.connect(file)) as idle:
+        idle.execute("SELECT count(*) FROM note").fetchall()
+        with pytest.raises(JournalUnavailableError, match="while another program has it open"):
+            await SqlJournal.open(file)
+    assert written(file) == before
+
+    journal = await SqlJournal.open(file)
+    with JournalReader(file) as reader:  # The conversion has released its lock.
+        assert reader.dialogues()
+    await journal.close()
+
+
+async def test_journal_of_a_newer_format_is_refused_by_writers_and_readers(file):
+    execute(file, f"PRAGMA user_version = {JOURNAL_FORMAT + 1}")
+    with pytest.raises(InputError, match="a newer program has written this journal"):
+        await SqlJournal.open(file)
+    with pytest.raises(InputError, match="a newer program has written this journal"):
+        JournalReader(file)
+
+
+def test_book_of_a_newer_format_is_refused(tmp_path):
+    book = ReceiptBook(tmp_path)
+    book.note_start(None, now_us=1)
+    assert execute(book.file, "PRAGMA user_version") == (BOOK_FORMAT,)
+
+    execute(book.file, f"PRAGMA user_version = {BOOK_FORMAT + 1}")
+    for use in (lambda: book.of_sale("a"), lambda: book.begin_series(now_us=1)):
+        with pytest.raises(InputError, match="a newer program has written this book"):
+            use()
+
+
+def test_new_series_of_a_restore_keeps_the_format_of_the_book(tmp_path):
+    book = ReceiptBook(tmp_path)
+    book.note_start(None, now_us=1)
+    execute(book.file, "PRAGMA user_version = 0")
+
+    book.begin_series(now_us=2)
+    assert execute(book.file, "PRAGMA user_version") == (0,)
+    book.note_start(None, now_us=3)
+    assert execute(book.file, "PRAGMA user_version") == (BOOK_FORMAT,)
+
+
+@pytest.mark.parametrize(
+    ("place", "facts"),
+    [
+        ({"type": "SaidLeft", "at_us": 5}, {"said_left_us": 5, "is_word_unconfirmed": True}),
+        ({"type": "PresumedGone", "at_us": 5}, {"may_have_left_us": 5, "is_presumed_gone": True}),
+    ],
+)
+async def test_place_of_a_car_that_may_have_left_becomes_its_facts(file, place, facts):
+    execute(
+        file, "INSERT INTO note VALUES ('parked/aa', ?)", msgspec.msgpack.encode({"place": place})
+    )
+    assert msgspec.msgpack.decode((await notes_after_a_start(file))["parked/aa"]) == facts

@@ -1,0 +1,30 @@
+"""Converts a journal in memory as a start converts one in a file."""
+
+import sqlite3
+from contextlib import closing
+
+from tangleway.upgrades.journals import convert_journal
+
+TABLES = """
+    CREATE TABLE note (name PRIMARY KEY, value);
+    CREATE TABLE dialogue (dialogue, snapshot);
+    CREATE TABLE chunk (dialogue, "index", readings);
+    PRAGMA user_version = 3;
+"""
+
+
+async def convert(journal, *, now_us=1):
+    before = await journal.notes("")
+    dialogues = [(each.dialogue, each.snapshot) for each in await journal.sessions()]
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as file:
+        file.executescript(TABLES)
+        file.executemany("INSERT INTO note VALUES (?, ?)", before.items())
+        file.executemany("INSERT INTO dialogue VALUES (?, ?)", dialogues)
+        convert_journal(file, now_us=now_us)
+        await journal.note_all(dict.fromkeys(before) | dict(file.execute("SELECT * FROM note")))
+    return journal
+
+
+async def convert_all(town):
+    for journal in town.journals.values():
+        await convert(journal, now_us=town.clock.now_us())
