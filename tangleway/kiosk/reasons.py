@@ -59,6 +59,7 @@ class Reason(StrEnum):
     )
     BLOCKED_CARD = translatable("this card is blocked: ask the staff of this site")
     LOW_CARD = translatable("your card holds too little for this: use another card")
+    CARD_USED_UP = translatable("your card holds too little to charge any more")
     KEPT_FOR_EXIT = translatable(
         "your card needs its money for the exit of the car park: use another card"
     )

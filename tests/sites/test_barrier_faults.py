@@ -53,7 +53,7 @@ def sell_with_a_dead_exit(owner, broker):
         await phone.until("I am at the exit")
 
         async def owes_money():
-            return bool(re.search(r'class="figure"><b>[^<]*[1-9]', await phone.load()))
+            return bool(re.search(r'data-sum="cost" data-amount="[1-9]', await phone.load()))
 
         await until(owes_money, "the first cent")
         await phone.tap(do="stop")

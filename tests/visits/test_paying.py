@@ -267,7 +267,7 @@ async def test_card_with_a_low_balance_charges_until_it_is_used_up(site):
     driver = await site.driver(kw=50, euros=2)
     await driver.start()
     await wait(10 * MINUTE)
-    assert "The agreed amount is reached" in await driver.phone.open()
+    assert "Your card holds too little to charge any more" in await driver.phone.open()
     assert driver.got_wh == pytest.approx(5_000, rel=0.05)
     await driver.leave()
 

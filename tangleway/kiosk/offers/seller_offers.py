@@ -31,7 +31,7 @@ from tangleway.buying import (
 from tangleway.kiosk.errors import KioskEmptyError
 from tangleway.kiosk.offers.own_debts import owed_max, split_offer
 from tangleway.kiosk.offers.questions import SharedAnswers
-from tangleway.kiosk.offers.quotes import ShownPrice
+from tangleway.kiosk.offers.quotes import FORM_US, ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.negotiation import (
     DIALOGUE_SIZE,
@@ -43,6 +43,7 @@ from tangleway.negotiation import (
     ElementKind,
     Service,
     Tariff,
+    Terms,
     Usage,
     cause_of,
 )
@@ -395,7 +396,10 @@ class SellerOffers:
             seller=seller,
             place=place,
             tariff=terms.tariff,
-            at_most=self._up_to if is_charge else offer.terms.limits.amount_max,
+            at_most=self._up_to
+            if is_charge
+            else _stay_cost_max(offer.terms, is_way_out=bool(stay)),
+            power_w=offer.terms.limits.power_w_max,
             plugged_us=offer.plugged_us,
             must_wait=offer.deal.memory.must_wait,
             shown_us=now_us,
@@ -571,6 +575,17 @@ class SellerOffers:
             at_most=at_most,
             group=group,
         )
+
+
+def _stay_cost_max(terms: Terms, *, is_way_out: bool) -> int:
+    """Return the most that a stay can cost while its form is valid. [base units]
+
+    The limit of an offer has a margin, which would exceed a cap or the price of a band.
+    """
+    if not is_way_out:
+        return terms.limits.amount_max
+    latest = Usage(time_s=WAY_OUT_S, idle_s=FORM_US // US_PER_S)
+    return min(terms.limits.amount_max, max(1, terms.tariff.cost(latest)))
 
 
 def _energy_to_order_wh(quote: ShownPrice, reserved: int) -> int:

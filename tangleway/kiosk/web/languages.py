@@ -173,7 +173,7 @@ class Wording:
         if self.currency.code is None:
             return self.number(Decimal(digits), "0.00####")
         if self.language == ENGLISH:  # As the commands write it.
-            return f"{self.number(Decimal(digits), '#,##0.00##')} {self.currency.unit}"
+            return f"{self.number(Decimal(digits), '#,##0.00##')}\xa0{self.currency.unit}"
         return _format_currency(
             Decimal(digits),
             self.currency.code,

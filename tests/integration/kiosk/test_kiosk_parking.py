@@ -253,7 +253,7 @@ async def test_an_empty_card_opens_the_exit_if_nothing_is_due(
             await anna.tap(code=anna.code)
             await anna.until("<b>0.02 tokens</b>")
         async with running_kiosk(square, settings):
-            await anna.until("You owe <b>0.00 tokens</b> now")
+            await anna.until("Nothing to pay")
             assert await anna.balance() == 0
             await anna.load("/at/square")
             assert square.inside == 1

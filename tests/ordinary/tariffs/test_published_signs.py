@@ -70,7 +70,7 @@ def entry_tariff(sign, arrival=MONDAY):
 
 def rows_of(sign, words=ENGLISH):
     shown = sign_of(entry_tariff(sign), words, is_whole=not sign.rates)
-    return [f"{row.length}: {row.total}" for row in shown.rows]
+    return [" ".join(f"{row.length}: {row.total}".split()) for row in shown.rows]
 
 
 def test_tariff_page_shows_cumulative_prices_and_the_daily_cap():

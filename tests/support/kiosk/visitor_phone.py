@@ -11,6 +11,10 @@ from tangleway.kiosk import KioskSettings
 from tests.support.patience import until
 
 
+def with_plain_spaces(page: str) -> str:
+    return page.replace("\N{NO-BREAK SPACE}", " ")
+
+
 class Phone:
     """A visitor's phone, with the code of a prepaid card on paper."""
 
@@ -22,7 +26,7 @@ class Phone:
         """Open a page, or the last one again."""
         address = self.settings.address + path if path else self.address
         async with self.session.get(address) as answer:
-            self.address, self.text = str(answer.url), await answer.text()
+            self.address, self.text = str(answer.url), with_plain_spaces(await answer.text())
         return self.text
 
     async def tap(self, to: str = "", **fields: str) -> str:
@@ -32,7 +36,7 @@ class Phone:
         address = self.settings.address + (to or action) if to or action else self.address
         own = {"Origin": self.settings.origin}
         async with self.session.post(address, data=hidden | fields, headers=own) as answer:
-            self.address, self.text = str(answer.url), await answer.text()
+            self.address, self.text = str(answer.url), with_plain_spaces(await answer.text())
         return self.text
 
     async def until(self, text: str) -> str:

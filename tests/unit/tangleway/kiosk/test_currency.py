@@ -99,7 +99,8 @@ async def test_card_balance_sale_page_and_receipt_agree_on_the_amount_rounded_to
             assert "0,07 €" in read(await phone.load("/sale/a"))
             assert 'href="/sale/a/receipt"' in phone.text
             async with phone.session.get(settings.address + "/sale/a/receipt") as answer:
-                assert (answer.status, answer.headers["Refresh"]) == (HTTPStatus.ACCEPTED, "5")
+                assert answer.status == HTTPStatus.ACCEPTED
+                assert 'data-refresh="5"' in await answer.text()
 
             await save_proof(town, live, tmp_path)
             receipt = read(await phone.load("/sale/a/receipt"))

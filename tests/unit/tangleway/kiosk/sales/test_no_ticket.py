@@ -11,7 +11,7 @@ import pytest
 from parking_agent import ParkingPricing, ParkingSettings
 from parking_agent.agent import ParkingAgent
 from tangleway.kiosk.web.forms import Seal
-from tangleway.kiosk.web.pages import SaleForm
+from tangleway.kiosk.web.sale_pages import SaleForm
 from tangleway.runtime import SystemClock
 from tests.support.kiosk.parked_visitors import SENSED, SQUARE, pass_exit
 from tests.support.kiosk.town_kiosk import town_kiosk

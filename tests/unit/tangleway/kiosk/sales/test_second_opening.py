@@ -59,6 +59,11 @@ async def test_an_exit_opens_once_more_for_a_slow_driver(
             await town.clock.sleep(0.1)
         await town.clock.sleep(10)
         phone.address, phone.text = sale, page
+        assert "The exit opens again" in await phone.tap(do="again")  # A double tap says the same.
+        assert "The exit opens again" in await phone.load()
+        await town.clock.sleep(30)
+        assert "The exit opens again" not in await phone.load()
+        phone.address, phone.text = sale, page
         assert "does not open again" in await phone.tap(do="again")
         await town.clock.sleep(10)
         assert opened == [shop.backend._exit]

@@ -159,7 +159,11 @@ async def test_driver_can_leave_although_two_exit_payments_in_a_row_are_stuck(
         late = await kiosk.sale("late")
         assert kiosk.live("late").sale.stage is SaleStage.BUYING
 
-        await kiosk.begin("last", stay.card, await kiosk.way_out(late))
+        # The card gets money for the time since, but not for the whole stay again.
+        shown = await kiosk.way_out(late)
+        more = await stay.at.cards.find(await stay.at.cards.issue(shown.at_most - late.reserved))
+        await stay.at.cards.merge(more, into=stay.card)
+        await kiosk.begin("last", stay.card, shown)
         async with town.clock.timeout(S_PER_MINUTE):
             await stay.shop.backend._exit.drive_through()
         town.ledger.offline = 0

@@ -117,7 +117,7 @@ def test_amounts_and_dates_are_formatted_for_the_locale(
 
 
 def test_displayed_balance_is_rounded_down() -> None:
-    assert wording("en").balance(19_479_780) == "19.47 €"
+    assert wording("en").balance(19_479_780) == "19.47\N{NO-BREAK SPACE}€"
     assert wording("de", TOKENS).balance(19_479_780) == "19,47978 Token"
 
 
@@ -127,9 +127,8 @@ def test_each_price_is_shown_with_its_unit_and_conditions() -> None:
         Element(kind=ElementKind.TIME, price=6_000_000, from_s=14_400, step=900),
         Element(kind=ElementKind.ENERGY, price=490_000),
     )
-    assert price_texts(
-        Tariff(elements=elements, minimum=180_000), Service.CHARGE, wording("en")
-    ) == (
+    texts = price_texts(Tariff(elements=elements, minimum=180_000), Service.CHARGE, wording("en"))
+    assert tuple(map(plain, texts)) == (
         "0.49 €/kWh",
         "6.00 €/h, after 4 h, in steps of 15 min",
         "0.50 € to start",

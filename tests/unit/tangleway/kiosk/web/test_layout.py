@@ -70,9 +70,11 @@ async def test_a_visitor_can_keep_a_page_from_reloading(town: Town, tmp_path: Pa
     async with visiting(town, tmp_path) as (at, phone):
         await phone.load("/at/mill/left")
         assert '?paused=1">Pause' in await phone.tap(code=await at.cards.issue(GRANT))
-        for query, refresh in (("", "5"), ("?paused=1", None)):
+        for query, refreshes in (("", ["5", "5"]), ("?paused=1", [])):
             async with phone.session.get(phone.address + query) as answer:
-                assert answer.headers.get("Refresh") == refresh
+                page = await answer.text()
+            assert re.findall('(?:data-refresh|"refresh" content)="([0-9]+)"', page) == refreshes
+            assert ('id="age">This page was last updated at' in page) != bool(refreshes)
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,331 @@
+"""The page of a sale, and its buttons. Each button leads back to the page, in its new state."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from http import HTTPStatus
+from typing import NamedTuple
+
+import msgspec
+from aiohttp import web
+
+from ledger_core import TanglewayError
+from ledger_core.units import US_PER_S
+from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.offers.quotes import ShownPrice
+from tangleway.kiosk.reasons import Reason, reason_of, translatable
+from tangleway.kiosk.sales.running import LiveSale
+from tangleway.kiosk.sales.running_cost import cost_now
+from tangleway.kiosk.sales.saved_sales import SaleStage, VisitorSale
+from tangleway.kiosk.web.bank_pages import BankPages
+from tangleway.kiosk.web.cable_values import doubtful_gap, is_cable_hidden
+from tangleway.kiosk.web.card_pages import CardPages
+from tangleway.kiosk.web.forms import OldFormError, Seal
+from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
+from tangleway.kiosk.web.phones import Phones, phone_of
+from tangleway.kiosk.web.price_texts import present_rate
+from tangleway.kiosk.web.sale_states import HEADLINES, SaleState, sale_state
+from tangleway.kiosk.web.server import client_of
+from tangleway.negotiation import Service
+from tangleway.negotiation.endings import REPLUG_S
+
+REFRESH_S_BY_STATE = {
+    SaleState.STOPPING: 2,
+    SaleState.SETTLING: 2,
+    SaleState.PARKED: 60,
+    SaleState.EXIT_PAID: 10,
+    SaleState.PAID: 0,
+    SaleState.NOTHING_PAID: 0,
+    SaleState.DUE: 0,
+    SaleState.DUE_AFTER_LEAVING: 0,
+    SaleState.EXIT_FREE: 0,
+    SaleState.SAID_LEFT: 0,
+    SaleState.TICKET_REFUSED: 0,
+    SaleState.TOLL_PAID: 0,
+}
+"""The interval at which a page updates itself, where it is not `REFRESH_S`; 0 for never. [s]"""
+
+WAITING = frozenset({SaleState.WAITS_FOR_PRICE, SaleState.WAITS_FOR_SUN})
+
+OPENING_SHOWN_US = 30 * US_PER_S
+"""How long a page shows the answer to a request for a barrier: the time to drive through. [µs]"""
+
+PARKED_BEFORE = "before"
+"""A word in the address of a stay's page, if its card may be meant for a new stay."""
+
+SALE_TEMPLATES = {Service.PARK: "parked", Service.TOLL: "toll_sale"}
+"""The page of each service's sale; a charge has the template `sale`."""
+
+OPENING_TEXTS = {
+    ("exit", True): translatable("The exit opens again: drive now."),
+    ("exit", False): translatable(
+        "The exit does not open again: call the staff if you are still inside."
+    ),
+    ("entry", True): translatable("The entry opens again: drive now."),
+    ("entry", False): translatable("The entry does not open again: call the staff."),
+    ("toll", True): translatable("The barrier opens: have a good trip"),
+    ("toll", False): translatable("The barrier does not open: drive up to it, or call the staff."),
+}
+"""By the barrier, and whether it opens."""
+
+
+class SaleForm(msgspec.Struct, frozen=True):
+    """The content of the forms on a sale's page."""
+
+    number: str
+
+
+class Opening(NamedTuple):
+    """A seller's answer to a visitor who has asked for a barrier."""
+
+    barrier: str
+    opens: bool
+    at_us: int
+
+
+class SalePages:
+    """The pages of a kiosk's sales.
+
+    Args:
+        bank: The pages for bank cards; None if the kiosk takes none.
+        form_values: Returns the values of the form that pays a price, given the card's balance.
+        ask_for_card: Returns the page that asks for a sale's card.
+    """
+
+    def __init__(
+        self,
+        kiosk: Kiosk,
+        layout: PageLayout,
+        *,
+        phones: Phones,
+        seal: Seal,
+        cards: CardPages,
+        bank: BankPages | None,
+        form_values: Callable[[web.Request, ShownPrice, int | None], dict[str, object]],
+        ask_for_card: Callable[[web.Request, VisitorSale], web.Response],
+    ) -> None:
+        self._kiosk = kiosk
+        self._layout = layout
+        self._phones = phones
+        self._seal = seal
+        self._cards = cards
+        self._bank = bank
+        self._form_values = form_values
+        self._ask_for_card = ask_for_card
+        self._openings: dict[str, Opening] = {}
+        """The recent answers, by the sale's number."""
+
+    def routes(self) -> list[web.RouteDef]:
+        return [
+            web.get("/sale/{number}", self._open),
+            web.post("/sale/{number}", self._control),
+            web.post("/sale/{number}/enter", self._enter_again),
+            web.post("/sale/{number}/pass", self._use_toll_pass),
+        ]
+
+    async def _open(self, request: web.Request) -> web.Response:
+        return await self.show(request, await self._sale_of(request))
+
+    async def show(
+        self, request: web.Request, sale: VisitorSale, **refused: object
+    ) -> web.Response:
+        """Show the progress of a sale, or its cost.
+
+        Args:
+            request: The phone's request.
+            **refused: The form that the visitor has just sent in vain: see `refused_form_values`.
+        """
+        live = self._kiosk.live(sale.number)
+        is_car_park = sale.quote.service is Service.PARK
+        is_parked_now = is_car_park and live is not None and not live.has_left
+        is_inside = is_parked_now or await self._kiosk.is_inside(sale)
+        # A false code at the exit could lead to the page of another visitor.
+        if is_inside and not await self._phones.may_see(request, sale):
+            return self._ask_for_card(request, sale)
+
+        way_out = None
+        trouble = None
+        if live is None or sale.stay:
+            try:
+                way_out = await self._kiosk.way_out(sale)
+            except TanglewayError as error:  # The page asks again.
+                trouble = error
+        has_toll_pass = await self._kiosk.has_toll_pass(sale, client=client_of(request))
+        known = self._phones.card_cookie(request)
+        balance = None if known is None else await self._cards.spendable(known.card)
+
+        # The sale may have changed meanwhile. From here on, no other task runs.
+        sale = await self._kiosk.sale(sale.number) or sale
+        live = self._kiosk.live(sale.number)
+        other_parts = self._kiosk.sales.other_parts(sale)
+        state = sale_state(
+            sale,
+            live,
+            now_us=self._kiosk.now_us(),
+            way_out=way_out,
+            is_exit_unknown=trouble is not None,
+            is_partly_paid=bool(other_parts),
+        )
+        opening = self._opening_of(sale)
+        has_ended = sale.stage is SaleStage.ENDED and not sale.stay
+        return self._layout.render(
+            request,
+            SALE_TEMPLATES.get(sale.quote.service, "sale"),
+            state=state,
+            refresh_s=REFRESH_S if opening else REFRESH_S_BY_STATE.get(state, REFRESH_S),
+            sale=sale,
+            other_parts=other_parts,
+            total=sale.paid + sum(each.paid for each in other_parts),
+            end_reason=_end_reason(sale),
+            opening=OPENING_TEXTS[opening.barrier, opening.opens] if opening else "",
+            balance=balance if known is not None and sale.payer == known.card else None,
+            reserved=self._cards.reserved_on_card(request),
+            knows_card=known is not None and (has_ended or PARKED_BEFORE in request.query),
+            was_parked_before=PARKED_BEFORE in request.query,
+            seal=self._seal.close(SaleForm(number=sale.number), phone_of(request)),
+            way_out=None if way_out is None else self._form_values(request, way_out, balance),
+            trouble=trouble,
+            has_toll_pass=has_toll_pass,
+            exit_code=self._bank.exit_code(sale) if self._bank and is_inside else "",
+            **self._progress_values(request, sale, live, state=state),
+            **self._barrier_values(sale, way_out),
+            **refused,
+        )
+
+    def _progress_values(
+        self, request: web.Request, sale: VisitorSale, live: LiveSale | None, *, state: SaleState
+    ) -> dict[str, object]:
+        """Return the headline and the figures of a sale's page."""
+        words = self._layout.wording(request)
+        now_us = self._kiosk.now_us()
+        progress = None if live is None or live.is_waiting else live.progress
+        start_us = progress.waits_until_us if progress is not None and state in WAITING else 0
+        start = words.time_of_day(start_us, sale.quote.zone) if start_us else ""
+        ready_us = sale.quote.ready_by_us
+        cost = sale.paid if live is None else cost_now(live, speed=self._kiosk.clock.speed)
+        latest = None if live is None else live.purchases.latest
+        tariff = None if latest is None or latest.terms is None else latest.terms.tariff
+        return {
+            "headline": words.gettext(HEADLINES[state], time=start),
+            "progress": progress,
+            "cost": cost,
+            "at_most": _cost_max(sale),
+            "start": start,
+            "ready_at": words.time_of_day(ready_us, sale.quote.zone) if ready_us > now_us else "",
+            "rate": present_rate(tariff, now_us, words) if tariff else "",
+            "rate_at_start": present_rate(tariff, start_us, words) if tariff and start_us else "",
+            "obstacle": None if live is None else live.obstacle,
+            "entry_refusal": None if live is None else live.entry_refusal,
+            "has_charged": live is not None and live.is_charging.is_set(),
+            "is_cable_hidden": live is not None and is_cable_hidden(live, now_us),
+            "replug_s": REPLUG_S,
+            "gap": doubtful_gap(sale, live, cost=cost),
+        }
+
+    def _barrier_values(self, sale: VisitorSale, way_out: ShownPrice | None) -> dict[str, object]:
+        """Return the values with which a stay's page asks where the car is."""
+        left_us = None if way_out is None else way_out.may_have_left_us
+        return {
+            "may_open_again": self._kiosk.may_open_again(sale),
+            "may_enter_again": self._kiosk.may_enter_again(sale),
+            "exit_failure": _exit_failure(sale),
+            "left_us": left_us,
+            "left_ago_s": max(0, self._kiosk.now_us() - (left_us or 0)) // US_PER_S,
+        }
+
+    async def _control(self, request: web.Request) -> web.Response:
+        """Do what a button on a sale's page asks for.
+
+        The field `do` is `again` (open the exit once more), `left` (the car has left), `inside`
+        (it has not), `now` (charge at once) or `stop`, which ends a charge or pays for a stay.
+        """
+        sale = await self._sale_in_form(request)
+        fields = await request.post()
+        action = fields.get("do", "stop" if fields.keys() == {"seal"} else "")
+        client = client_of(request)
+        if action == "again":
+            opens = await self._kiosk.open_again(sale, client=client)
+            raise self._after_opening(sale, "exit", opens=opens)
+
+        if not await self._phones.may_see(request, sale):
+            page = self._ask_for_card(request, sale)
+            page.set_status(HTTPStatus.FORBIDDEN)
+            return page
+        if (live := self._kiosk.live(sale.number)) is not None:
+            if action == "stop" and not sale.quote.stay:  # A way out ends by itself.
+                live.stop()
+            elif action == "now":
+                await self._kiosk.charge_now(live)
+        elif action == "left":
+            with suppress(TanglewayError):  # The sale's page says why.
+                await self._kiosk.confirm_left(sale, client=client)
+        elif action == "inside":
+            with suppress(TanglewayError):  # The button stays.
+                await self._kiosk.take_back_left(sale, client=client)
+        raise web.HTTPSeeOther(f"/sale/{sale.number}")
+
+    async def _enter_again(self, request: web.Request) -> web.Response:
+        """Ask a car park to open its entry once more, because another car has taken the opening."""
+        sale = await self._sale_in_form(request)
+        if not await self._phones.may_see(request, sale):
+            return self._ask_for_card(request, sale)
+        opens = await self._kiosk.enter_again(sale, client=client_of(request))
+        raise self._after_opening(sale, "entry", opens=opens)
+
+    async def _use_toll_pass(self, request: web.Request) -> web.Response:
+        """Ask a toll gate to open for a toll that was paid too early, or whose car was too slow."""
+        sale = await self._sale_in_form(request)
+        opens = await self._kiosk.use_toll_pass(sale, client=client_of(request))
+        raise self._after_opening(sale, "toll", opens=opens)
+
+    def _after_opening(self, sale: VisitorSale, barrier: str, *, opens: bool) -> web.HTTPSeeOther:
+        """Keep an answer for the sale's page. A second tap does not take back an opening."""
+        now_us = self._kiosk.now_us()
+        since_us = now_us - OPENING_SHOWN_US
+        self._openings = {key: it for key, it in self._openings.items() if it.at_us > since_us}
+        before = self._opening_of(sale)
+        if opens or before is None or (before.barrier, before.opens) != (barrier, True):
+            self._openings[sale.number] = Opening(barrier, opens, now_us)
+        return web.HTTPSeeOther(f"/sale/{sale.number}")
+
+    def _opening_of(self, sale: VisitorSale) -> Opening | None:
+        opening = self._openings.get(sale.number)
+        is_recent = opening and self._kiosk.now_us() < opening.at_us + OPENING_SHOWN_US
+        return opening if is_recent else None
+
+    async def _sale_in_form(self, request: web.Request) -> VisitorSale:
+        """Return the sale whose page has sent a form; raise an `OldFormError` for other forms."""
+        sale = await self._sale_of(request)
+        fields = await request.post()
+        form = self._seal.open(str(fields.get("seal", "")), phone_of(request), SaleForm)
+        if form.number != sale.number:
+            raise OldFormError(Reason.OLD_PAGE)
+        return sale
+
+    async def _sale_of(self, request: web.Request) -> VisitorSale:
+        sale = await self._kiosk.sale(request.match_info["number"])
+        if sale is None:
+            raise web.HTTPNotFound
+        return sale
+
+
+def _cost_max(sale: VisitorSale) -> int:
+    """Return the most that a running sale can still cost. [base units]"""
+    limit = sale.quote.at_most if sale.reserved is None else sale.budget or sale.reserved
+    maximum = sale.quote.tariff.maximum
+    return limit if maximum is None else min(limit, maximum)
+
+
+def _end_reason(sale: VisitorSale) -> str:
+    """Return why a sale has ended, for `Wording.sentence`; empty if it has no reason."""
+    reason = reason_of(sale.shown_reason, stopped=sale.stopped)
+    if reason is Reason.AMOUNT_REACHED and sale.takes_whole_balance:
+        return Reason.CARD_USED_UP
+    return sale.reason and sale.shown_reason
+
+
+def _exit_failure(sale: VisitorSale) -> str:
+    """Return why a sale has not opened the exit, unless only its card was too low; or nothing."""
+    if sale.too_little or sale.exit_paid_us:
+        return ""
+    is_refused = sale.quote.stay and not sale.paid
+    return _end_reason(sale) if is_refused or sale.reason == Reason.STILL_SHUT else ""
