@@ -143,8 +143,7 @@ def main(wheel, uv, *, with_examples):
             if script.name not in {*sold, *NEED_MORE}:
                 run(f"cd town && python {script.name}")
 
-        run(shlex.join(["pip", "install", "--quiet", f"{wheel}[fast]"]))
-        run("python -m ledger_core.engines.compiled_code")
+        run("python -m ledger_core.engines.compiled_code")  # It waits for the first run's compiler.
         assert "lanes" in run("python ledger/*.py"), "large batches get the compiled engine"
 
 
