@@ -13,7 +13,7 @@ from tangleway.alerts.free_text import without_subject
 from tangleway.alerts.staff_link import KioskPurchase
 from tangleway.basics.staff_text import staff_text
 from tangleway.negotiation import DialogueState
-from tangleway.negotiation.exposure import running_cost
+from tangleway.negotiation.exposure import running_cost, unearned_fees
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime import PlaceState
 
@@ -129,12 +129,14 @@ def _gap_text(sale: DialogueState) -> str:
 
 
 def cost_so_far(sale: DialogueState) -> int:
-    """Return what a running sale costs by its latest reading, without an advance. [base units]"""
+    """Return what a running sale costs if it ends at its latest reading. [base units]"""
     if sale.terms is None or sale.first is None or sale.latest is None:
         return 0
+    used = sale.latest.since(sale.first)
     cost = sale.delivered
     if cost <= sale.bill.total:
-        cost = running_cost(sale.terms, sale.bill, unbilled=sale.latest.since(sale.first))
+        cost = running_cost(sale.terms, sale.bill, unbilled=used)
+    cost -= unearned_fees(sale, cost, used)
     return sale.gap.payable(cost) if sale.gap else cost
 
 

@@ -94,6 +94,10 @@ class Reason(StrEnum):
     OLD_PAGE = translatable("this page is too old, or was opened on another phone: load it again")
     OLD_PRICE = translatable("the price was shown too long ago: load the page again")
     NEW_PRICE = translatable("this page was too old: check the price, then tap again")
+    TIME_PASSED = translatable("this time has passed: choose another one")
+    TIME_TOO_SHORT = translatable(
+        "your car cannot be ready in time: choose a later time, or tap again to charge now"
+    )
     OLD_SCAN = translatable("this page is too old: scan your card again")
     SALE_IS_OVER = translatable("this purchase has ended: begin a new one")
     PRICE_CHANGED = translatable("the price has changed: check the new one")

@@ -41,6 +41,15 @@ class Phone:
             print(f"{now():7.0f} s  {self.text[:420]}")  # noqa: T201
         return self.text
 
+    @property
+    def state(self):
+        return re.search('<main data-state="([^"]+)"', self.page)[1]
+
+    def sums(self, name):
+        """Return the page's sums with a name, in euros."""
+        found = re.findall(f'data-sum="{name}" data-amount="([^"]+)"', self.page)
+        return [int(each) / 1e6 for each in found]
+
     def button(self, label):
         """Return the address and the fields that a button sends; None if the page has none."""
         for form in re.findall("(?s)<form.*?</form>", self.page):

@@ -154,6 +154,7 @@ class Site:
         more="",
         habit=object,
         blocking_fee=0,
+        fees="",
         site_kw=0,
         forward="",
         **kiosk,
@@ -165,12 +166,13 @@ class Site:
             more: Further lines for the table `pricing`.
             habit: A class whose methods replace those of the emulated station.
             blocking_fee: The price of an hour in which a car takes no power.
+            fees: Further elements of the tariff, as TOML.
             site_kw: The site's power; by default, enough for all outlets.
             forward: The address of the owner's own back end.
         """
         self.stack.enter_context(rarer(POLL_MAX_S=2.0) if kw <= 22 else rarer())
         example = "ocpp16" if self.driver_name == "ocpp16" else "ocpp201"
-        text = Path(f"examples/{example}/charger.toml").read_text()
+        text = Path(f"examples/{example}/charger.toml").read_text() + fees
         if blocking_fee:
             text += f'[[pricing.tariff.elements]]\nkind = "parking_time"\nprice = "{blocking_fee}"'
         (self.folder / "site.toml").write_text(text.replace("[pricing]", f"[pricing]\n{more}"))
@@ -234,11 +236,11 @@ class Site:
         self.people.append(Parker(self, await new_card(self.kiosk, euros * TOKEN), euros))
         return self.people[-1]
 
-    async def restart_kiosk(self, *, off_s=5):
+    async def restart_kiosk(self, *, off_s=5, starts_s=5):
         await end_tasks(self._kiosk_task)
         await wait(off_s)
         self._kiosk_task = self.beside(run_kiosk(self.kiosk))
-        await wait(5)
+        await wait(starts_s)
         assert not self._kiosk_task.done(), self._kiosk_task.result()
 
     async def _prepare_kiosk(self, seller, *, bank=False, **more):
@@ -260,6 +262,7 @@ class Site:
             settings, pricing=changed(settings.pricing, kiosks=own), listen=in_memory
         )
         runtime = replace(await enter(self.town.runtime(settings, role)), currency=EURO)
+        self.runtime = runtime
         self.agent = agent(settings, runtime)
         self.beside(self.agent.run())
         await self.town.grant("kiosk", 2000 * TOKEN)

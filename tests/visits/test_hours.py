@@ -1,23 +1,10 @@
 """Each kWh costs the price of its time, and a car with a departure time waits for a low one."""
 
-import datetime as dt
-
 import pytest
 
+from tests.visits.sale_stage import open_at, seconds_until
 from tests.visits.stage import visit
 from tests.visits.virtual_time import MINUTE, rest, wait
-
-
-async def open_at(site, time, *, night=(22, 6), **more):
-    """Open a site at a time in Berlin. A kWh costs 0.40, and 0.20 at night."""
-    site.clock.offset_us += round(seconds_until(site, time) * 1e6)
-    hours = f"hours = [{{ from_hour = {night[0]}, until_hour = {night[1]}, percent = 50 }}]"
-    await site.charger(more=f'follows_clock = true\ntime_zone = "Europe/Berlin"\n{hours}', **more)
-
-
-def seconds_until(site, time):
-    time = time if "T" in time else f"2027-01-16T{time}+01:00"
-    return dt.datetime.fromisoformat(time).timestamp() - site.clock.now_us() / 1e6
 
 
 @pytest.mark.parametrize(

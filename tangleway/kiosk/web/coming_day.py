@@ -4,10 +4,13 @@ import datetime as dt
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ledger_core import InputError
 from ledger_core.units import US_PER_DAY, US_PER_HOUR, US_PER_S
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.web.charge_estimates import charge_estimate
 from tangleway.kiosk.web.forms import OldFormError
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.price_texts import rate_text
@@ -116,3 +119,34 @@ def with_chosen_request(quote: ShownPrice, fields: Mapping[str, object]) -> Show
         return quote.with_wish(ready_by, energy_wh=ENERGIES_WH.get(str(fields.get("kwh")), 0))
     except InputError as error:
         raise OldFormError(Reason.OLD_PAGE) from error
+
+
+def check_ready_by(quote: ShownPrice, fields: Mapping[str, object], *, now_us: int) -> None:
+    """Refuse a time that has passed, or that cannot be met unless the form has said so.
+
+    Raises:
+        InputError: The visitor must look at the form again.
+    """
+    if not quote.ready_by_us:
+        return
+    if (estimate := charge_estimate(quote, now_us=now_us)) is None:
+        raise InputError(Reason.TIME_PASSED)
+    if estimate.reachable_wh is not None and fields.get("warned") != fields.get("ready_by"):
+        raise InputError(Reason.TIME_TOO_SHORT)
+
+
+def estimate_values(
+    quote: ShownPrice, fields: Mapping[str, object], *, balance: int | None, now_us: int
+) -> dict[str, object]:
+    """Return the values of `ready_by.html` for the choices in a form, or in a page's address.
+
+    Args:
+        balance: The balance of the visitor's card, if the phone knows it. [base units]
+    """
+    estimate = None
+    ready_by = str(fields.get("ready_by", ""))
+    if any(ready_by == f"{each:%H:%M}" for each in _coming_hours(now_us, quote.zone).values()):
+        at_most = min(quote.at_most, balance or quote.at_most)
+        chosen = with_chosen_request(replace(quote, at_most=at_most, shown_us=now_us), fields)
+        estimate = charge_estimate(chosen, now_us=now_us)
+    return {"estimate": estimate, "ready_by": ready_by, "kwh": str(fields.get("kwh", ""))}

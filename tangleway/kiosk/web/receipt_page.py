@@ -2,7 +2,6 @@
 
 from http import HTTPStatus
 from pathlib import Path
-from typing import assert_never
 
 from aiohttp import web
 
@@ -10,11 +9,9 @@ from ledger_core.units import US_PER_DAY
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.sale_receipts import ReceiptIssuer
 from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, VisitorSale
-from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
-from tangleway.kiosk.web.price_texts import rate_text
-from tangleway.negotiation import ElementKind, Service
-from tangleway.records import RECEIPT_NUMBER_DIGITS, ReceiptLine
+from tangleway.kiosk.web.receipt_rows import receipt_rows
+from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.records.sales_receipts import LOST_TICKET
 from tangleway.runtime.accounts import ON_ACCOUNT
 
@@ -62,6 +59,7 @@ class ReceiptPage:
             return page
 
         receipt = documents[0]
+        visit = self._kiosk.sales.of_visit(sale)
         return self._layout.render(
             request,
             "receipt",
@@ -72,8 +70,8 @@ class ReceiptPage:
             is_on_account=receipt.card == ON_ACCOUNT,
             documents=shown,
             is_lost_ticket=receipt.content.place == LOST_TICKET,
-            line_name=line_name,
-            line_quantity=line_quantity,
+            rows_of=lambda document: receipt_rows(document.content, visit, words),
+            refunded=documents[-1].refunded,
             kept_days=SALES_KEPT_US // US_PER_DAY,
         )
 
@@ -88,42 +86,3 @@ class ReceiptPage:
         if (sale := await self._kiosk.sale(request.match_info["number"])) is None:
             raise web.HTTPNotFound
         return sale
-
-
-def line_name(line: ReceiptLine, service: Service, words: Wording) -> str:
-    """Return what a line of a receipt charges for."""
-    is_parking = service is Service.PARK
-    names: dict[str, str] = {
-        ElementKind.ENERGY: words.gettext("Energy"),
-        ElementKind.TIME: words.gettext("Parking") if is_parking else words.gettext("Time"),
-        ElementKind.PARKING_TIME: words.gettext("Extra time"),
-        ElementKind.RESERVATION: words.gettext("Reservation"),
-        "minimum": words.gettext("Difference to the minimum price"),
-        "reduction": words.gettext("Reduction"),
-        "refund": words.gettext("Refund"),
-    }
-    if service is Service.TOLL:
-        names[ElementKind.FLAT] = words.gettext("Toll")
-    return names.get(line.kind) or words.gettext("Fee")
-
-
-def line_quantity(line: ReceiptLine, words: Wording) -> str:
-    """Return the quantity and unit price of a line; empty if it has none."""
-    if not line.quantity or not isinstance(line.kind, ElementKind):
-        return ""
-    match line.kind:
-        case ElementKind.ENERGY:
-            quantity = words.energy(line.quantity, "#,##0.000")
-        case (
-            ElementKind.TIME
-            | ElementKind.PARKING_TIME
-            | ElementKind.RESERVATION
-            | ElementKind.FLAT  # It has no quantity, and the kiosk sells neither of the next two.
-            | ElementKind.MESSAGES
-            | ElementKind.CAPACITY
-        ):
-            quantity = words.duration(line.quantity, is_exact=True)
-        case _:
-            assert_never(line.kind)
-    price = rate_text(line.kind, line.price, words)
-    return words.gettext("%(quantity)s at %(price)s", quantity=quantity, price=price)

@@ -205,18 +205,21 @@ def _charge_state(live: LiveSale, now_us: int) -> SaleState:
 def _unobstructed_state(live: LiveSale) -> SaleState:
     sale = live.sale
     progress = live.progress
+    if live.has_outdated_ready_by:
+        return SaleState.STARTING
     if progress is not None and not live.is_waiting:
         if progress.waits_for_turn:
             return SaleState.WAITS_FOR_POWER
-        if progress.waits_until_us and live.has_outdated_ready_by:
-            return SaleState.STARTING
         if progress.waits_until_us:
             is_sun = sale.quote.waits_for_sun
             return SaleState.WAITS_FOR_SUN if is_sun else SaleState.WAITS_FOR_PRICE
         if progress.energy_wh and live.is_progress_restored:
             return SaleState.RECONNECTING
-        if progress.energy_wh:
-            return SaleState.CHARGING if progress.power_w else SaleState.PAUSED
+        if progress.energy_wh and progress.power_w:
+            return SaleState.CHARGING
+        if progress.energy_wh:  # A further agreement needs a moment for its first energy.
+            has_begun = live.purchases.agreements[-1].bill.usage.energy_wh > 0
+            return SaleState.PAUSED if has_begun else SaleState.STARTING
 
     awaits_cable = progress is not None or (live.is_waiting and live.lacks_cable)
     has_cable = sale.plugged_us or (sale.plug_in and not live.lacks_cable)

@@ -37,7 +37,8 @@ async def counter_faults(case):
     terms = counter.offer(HOUR, is_open_ended=True)
     shown = sign_of(terms.tariff, ENGLISH, is_whole=not pricing.is_recurring)
     rows = [*shown.rows, *shown.all_rows] if shown else []
-    faults = page_faults(sign, arrival, " ".join(f"{row.length} {row.total}" for row in rows))
+    words = (word for row in rows for word in f"{row.length} {row.total}".split())
+    faults = page_faults(sign, arrival, " ".join(words))
     if shown and len(shown.rows) > ROWS_MAX:
         faults.append("the page is too long")
 

@@ -21,9 +21,11 @@ async def parked_and_left(at: TownKiosk) -> tuple[str, int]:
     return card, live.sale.paid
 
 
-async def refund(town: Town, runtime: Runtime, amount: int | None) -> None:
-    """Refund the latest stay, as the operator of the car park does."""
+async def refund(
+    town: Town, runtime: Runtime, amount: int | None, *, seller: str = "square"
+) -> None:
+    """Refund the latest sale of a seller, as its operator does."""
     given = Refunds(runtime)
-    entry = max(await town.entries("square"), key=lambda each: each.changed_at_us)
+    entry = max(await town.entries(seller), key=lambda each: each.changed_at_us)
     await given.give_back(entry, amount, within_s=WITHIN_S)
     await given.close()

@@ -1,0 +1,87 @@
+"""When a charge with a departure time would start and what it would cost, before its payment.
+
+The start comes from the function with which a site plans, for a car that has the site to itself.
+"""
+
+import math
+from typing import NamedTuple
+
+from charger_agent.drivers.plausibility import HIGH_VOLTAGE_PERCENT
+from charger_agent.power.forecast import CarLoad, latest_starts_s, plan_starts
+from charger_agent.power.planner import LARGE_CHARGE_WH, USUAL_POWER_W
+from ledger_core.units import S_PER_HOUR, US_PER_S, WH_PER_KWH
+from tangleway.capacity import QUARTER_S, QUARTERS_A_DAY
+from tangleway.kiosk.offers.quotes import ShownPrice
+from tangleway.negotiation import Usage
+from tangleway.negotiation.exposure import THREE_PHASE_W
+from tangleway.negotiation.terms import PERCENT
+
+EXAMPLE_WH = 20_000
+"""The energy whose cost is shown if the visitor names none: about 100 km. [Wh]"""
+
+
+class ChargeEstimate(NamedTuple):
+    """A charge that waits, beside the same one that starts at once."""
+
+    energy_wh: int
+    power_w: int
+    """The power that the car is assumed to take. [W]"""
+    ready_by_us: int
+    start_us: int
+    """When the car starts, or must at the latest if it waits for the sun; 0 for at once. [µs since
+    the Unix epoch]"""
+    waits_for_sun: bool
+    cost: int
+    """[base units]"""
+    cost_now: int
+    """The cost of charging at once. [base units]"""
+    reachable_wh: int | None
+    """What the car gets in time, if that is less than the visitor has named. [Wh]"""
+
+
+def charge_estimate(quote: ShownPrice, *, now_us: int) -> ChargeEstimate | None:
+    """Return the estimate for a price with a departure time; None if it has none that is ahead."""
+    if quote.ready_by_us <= now_us:
+        return None
+    power_w = quote.power_w * PERCENT // HIGH_VOLTAGE_PERCENT or USUAL_POWER_W
+    if power_w in THREE_PHASE_W:
+        power_w = min(power_w, USUAL_POWER_W)
+    stays_s = (quote.ready_by_us - now_us) / US_PER_S
+    planned_wh = min(quote.expected_wh or LARGE_CHARGE_WH, _affordable_wh(quote))
+    wait_s = _wait_s(quote, CarLoad(power_w, planned_wh, stays_s, quote.place), now_us=now_us)
+    start_us = now_us + math.ceil(wait_s * US_PER_S)
+
+    energy_wh = quote.expected_wh or EXAMPLE_WH
+    usage = Usage(energy_wh=energy_wh, time_s=energy_wh * S_PER_HOUR // power_w)
+    lasts_us = usage.time_s * US_PER_S
+    reachable_wh = int(power_w * stays_s / S_PER_HOUR)
+    return ChargeEstimate(
+        energy_wh=energy_wh,
+        power_w=power_w,
+        ready_by_us=quote.ready_by_us,
+        start_us=start_us + US_PER_S if wait_s else 0,  # Sites start a second after a new price.
+        waits_for_sun=quote.waits_for_sun,
+        cost=quote.tariff.planned(start_us, lasts_us=lasts_us).cost(usage),
+        cost_now=quote.tariff.planned(now_us, lasts_us=lasts_us).cost(usage),
+        reachable_wh=reachable_wh if reachable_wh < quote.expected_wh else None,
+    )
+
+
+def _affordable_wh(quote: ShownPrice) -> float:
+    """Return the most energy that a purchase pays for; a site plans no more. [Wh]"""
+    if not (price := quote.tariff.lowest_kwh_price):
+        return math.inf
+    return max(1, (quote.at_most - quote.tariff.cost(Usage())) * WH_PER_KWH / price)
+
+
+def _wait_s(quote: ShownPrice, car: CarLoad, *, now_us: int) -> float:
+    if quote.waits_for_sun:
+        return latest_starts_s([car], [car.outlet], dict).get(car.outlet, 0)
+
+    quarter_us = QUARTER_S * US_PER_S
+    first_us = now_us // quarter_us * quarter_us
+    middles_us = (first_us + (2 * each + 1) * quarter_us // 2 for each in range(QUARTERS_A_DAY))
+    prices = [quote.tariff.kwh_prices(at_us, at_us)[0][1] for at_us in middles_us]
+    left_s = (first_us + quarter_us - now_us) / US_PER_S
+    plan = plan_starts([car], {car.outlet: prices}, left_s=left_s, shares_w=dict)
+    return plan.starts_s.get(car.outlet, 0)
