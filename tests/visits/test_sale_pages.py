@@ -73,6 +73,7 @@ async def test_charge_now_starts_a_waiting_purchase_with_one_start_fee(site, is_
     await driver.phone.open()
     await driver.scan(driver.phone.link("Receipt"))
     assert "Fee 0.50 €" in driver.phone.text
+    assert driver.phone.text.count("at 0.40 €/kWh") == 1
     assert "Reduction" not in driver.phone.text
 
 
@@ -188,6 +189,15 @@ async def test_page_shows_no_saved_figures_as_new_after_a_restart(site):
     assert "kW" not in driver.phone.text.replace("€/kWh", "")
     await until_state(driver.phone, "charging")
     assert driver.phone.sums("cost")[0] >= before
+
+
+@visit(**ONE)
+async def test_parked_page_shows_the_first_band_at_once(site):
+    await site.car_park(pricing={"tariff": BANDS})
+    parker = await site.parker()
+    await parker.enter()
+    await until_state(parker.phone, "parked")
+    assert parker.phone.sums("cost") == [1.40]
 
 
 @visit(**ONE)

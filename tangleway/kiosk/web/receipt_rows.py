@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import NamedTuple, assert_never
 
 from markupsafe import Markup
+from msgspec.structs import replace
 
 from tangleway.kiosk.sales.saved_sales import VisitorSale
 from tangleway.kiosk.web.languages import Wording
@@ -51,7 +52,7 @@ def receipt_rows(
         duration_s = round(receipt.ended.timestamp() - receipt.started.timestamp())
         return ReceiptRows(_stay_rows(receipt, visit, words, duration_s=duration_s), [], duration_s)
 
-    energies = [_row(each, receipt, words) for each in _of_kind(receipt, ElementKind.ENERGY)]
+    energies = [_row(each, receipt, words) for each in _energy_by_price(receipt)]
     rows = energies
     if len(energies) > ENERGY_ROWS_MAX:
         rows = [ReceiptRow(energies[0].name, "", sum(each.amount for each in energies))]
@@ -59,6 +60,15 @@ def receipt_rows(
     others = [_row(each, receipt, words) for each in receipt.lines if each.kind not in joined]
     sums = [*rows, *others, *_fee_rows(receipt, visit, words)]
     return ReceiptRows(sums, [] if rows is energies else energies, 0)
+
+
+def _energy_by_price(receipt: SalesReceipt) -> list[ReceiptLine]:
+    lines: dict[int, ReceiptLine] = {}
+    for line in _of_kind(receipt, ElementKind.ENERGY):
+        before = lines.get(line.price, ReceiptLine(kind=line.kind, amount=0))
+        quantity = before.quantity + line.quantity
+        lines[line.price] = replace(line, quantity=quantity, amount=before.amount + line.amount)
+    return list(lines.values())
 
 
 def _fee_rows(

@@ -74,7 +74,7 @@ class SaleForm(msgspec.Struct, frozen=True):
     number: str
 
 
-class Opening(NamedTuple):
+class BarrierAnswer(NamedTuple):
     """A seller's answer to a visitor who has asked for a barrier."""
 
     barrier: str
@@ -111,7 +111,7 @@ class SalePages:
         self._bank = bank
         self._form_values = form_values
         self._ask_for_card = ask_for_card
-        self._openings: dict[str, Opening] = {}
+        self._openings: dict[str, BarrierAnswer] = {}
         """The recent answers, by the sale's number."""
 
     def routes(self) -> list[web.RouteDef]:
@@ -284,10 +284,10 @@ class SalePages:
         self._openings = {key: it for key, it in self._openings.items() if it.at_us > since_us}
         before = self._opening_of(sale)
         if opens or before is None or (before.barrier, before.opens) != (barrier, True):
-            self._openings[sale.number] = Opening(barrier, opens, now_us)
+            self._openings[sale.number] = BarrierAnswer(barrier, opens, now_us)
         return web.HTTPSeeOther(f"/sale/{sale.number}")
 
-    def _opening_of(self, sale: VisitorSale) -> Opening | None:
+    def _opening_of(self, sale: VisitorSale) -> BarrierAnswer | None:
         opening = self._openings.get(sale.number)
         is_recent = opening and self._kiosk.now_us() < opening.at_us + OPENING_SHOWN_US
         return opening if is_recent else None
