@@ -3,6 +3,7 @@
 import datetime as dt
 import random
 import re
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -45,6 +46,14 @@ def test_each_text_is_translated_with_its_placeholders(language: str, texts: set
     assert {each.id for each in messages if each.string and not each.fuzzy} == texts
     wrong = [each.id for each in messages if placeholders(each.string) != placeholders(each.id)]
     assert wrong == []
+
+
+def test_no_sentence_has_the_same_translation_in_three_languages() -> None:
+    """That would be one language's text in the catalogue of another."""
+    catalogues = map(read_catalogue, TRANSLATED)
+    counts = Counter(each.string for catalogue in catalogues for each in catalogue if each.id)
+    sentences = [text for text in counts if re.search(r"[a-z]{3} [a-z]{3}", text)]
+    assert [text for text in sentences if counts[text] > 2] == []
 
 
 def test_every_reason_why_a_sale_ends_or_is_refused_is_in_the_translation_catalogue(
