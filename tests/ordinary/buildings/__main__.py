@@ -38,8 +38,7 @@ def show_totals(verdicts):
     misses = Counter(name for each in verdicts for name in each.misses)
     say("buildings that miss each condition:", dict(sorted(misses.items())))
     say(
-        f"longest overload {max((each.overload_s for each in verdicts), default=0)} s;"
-        f" {total('pauses') / car_h:.1f} pauses for each car and hour"
+        f"{total('pauses') / car_h:.1f} pauses for each car and hour"
         f" ({total('needed_pauses') / car_h:.1f} needed);"
         f" {total('got_as') / max(total('best_as'), 1):.0%} of the all-knowing controller's charge"
     )
@@ -65,6 +64,8 @@ def main():
             meter = f"meter of {plan.every_s} + {plan.lag_s} s ({fault})"
             say(f"building {seed} misses {verdict.misses}: {meter}, {plan.loads}; {verdict}")
 
+    longest_s = max(each.longest_overload_s for each in verdicts)
+    say(f"overloaded for {sum(each.overload_s for each in verdicts)} s, at most {longest_s} s in a row")
     show_totals([each for each in verdicts if not each.accepted])
     wrong = sum(bool(each.misses) for each in verdicts)
     accepted = sum(bool(each.accepted) for each in verdicts)

@@ -8,12 +8,20 @@ from dataclasses import dataclass
 
 KILOWATTS, WRONG_PATH = "kilowatts", "wrong path"
 MISSING_PHASES, SEVERAL_TOPICS = "missing phases", "several topics"
+AMPERES, NO_OUTLETS = "amperes", "no outlets"
+
+MISTAKES = (KILOWATTS, WRONG_PATH, MISSING_PHASES, SEVERAL_TOPICS)
+"""The mistakes that both generators draw."""
+
+VOLTS = 230
 
 ALERTS = {
     KILOWATTS: "has never shown more than",
     WRONG_PATH: "has never shown more than",
     MISSING_PHASES: "of the supply's 3 phases",
     SEVERAL_TOPICS: "several topics",
+    AMPERES: "has never shown more than",
+    NO_OUTLETS: "does not show the cars",
 }
 """Words from the alert that each mistake must raise."""
 
@@ -53,6 +61,9 @@ class MeterSetup:
             phases_w = [phases_w[0] * (each == self.first_channel) for each in range(3)]
         if self.mistake == SEVERAL_TOPICS:
             return [(f"meter/{it}/power", str(w).encode()) for it, w in enumerate(phases_w)]
+        if self.mistake == AMPERES:  # A current has no sign.
+            phases_w = [abs(each) / VOLTS for each in phases_w]
+            total_w = sum(phases_w)
 
         # A wrong path leads to zeros, as the phases of a HomeWizard do on a grid of 3 x 230 V.
         factor = {KILOWATTS: 0.001, WRONG_PATH: 0}.get(self.mistake, 1)
@@ -62,7 +73,7 @@ class MeterSetup:
 
 def generated_setup(chance, *, phases, mistake_share):
     channels = chance.choice((0, 1, 3, 3)) if phases == 1 else 0
-    mistakes = [each for each in ALERTS if phases == 3 or each != MISSING_PHASES]
+    mistakes = [each for each in MISTAKES if phases == 3 or each != MISSING_PHASES]
     mistake = chance.choice(mistakes) if chance.random() < mistake_share else ""
     return MeterSetup(
         channels=channels,
@@ -75,7 +86,9 @@ def generated_setup(chance, *, phases, mistake_share):
 
 def evident_at_s(mistake, cars_w):
     """Return when a mistake can be known, from the cars' power in each second; None if never."""
-    if mistake not in {KILOWATTS, WRONG_PATH}:
+    if mistake == NO_OUTLETS:  # A battery, the sun or a load can hide each step of the cars.
+        return None
+    if mistake not in {KILOWATTS, WRONG_PATH, AMPERES}:
         return 0
     charging_s = [at_s for at_s, power_w in enumerate(cars_w) if power_w > CHARGED_W]
     # An outlet's slow meter may hide a minute of a charge.

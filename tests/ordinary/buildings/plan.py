@@ -5,11 +5,16 @@ Currents are in amperes, with one value for each second and phase.
 
 import math
 import random
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
-from tests.ordinary.buildings.meter_setup import MeterSetup, generated_setup
+from tests.ordinary.buildings.meter_setup import (
+    AMPERES,
+    NO_OUTLETS,
+    VOLTS,
+    MeterSetup,
+    generated_setup,
+)
 
-VOLTS = 230
 RUN_S = 2_700
 LEAVES_S = 2_400
 """All cars leave at this time."""
@@ -24,6 +29,8 @@ HABITS = ("",) * 8 + (*FAULTS, "changes", "coarse", "battery")
 """Each entry is equally likely. At night, a meter is coarse, exact, or reports only changes."""
 MISTAKE_SHARE = 0.13
 """The share of the meters without a fault that are set up wrongly: a tenth of all."""
+MISPLACED_SHARE = 0.08
+"""The share of the remaining meters that report amperes, or do not include the outlets."""
 
 
 @dataclass
@@ -99,6 +106,8 @@ def generated_plan(seed):
 
     chance, share = random.Random(f"building/{seed}/meter"), 0 if plan.fault else MISTAKE_SHARE
     plan.setup = generated_setup(chance, phases=phases, mistake_share=share)
+    if not (plan.fault or plan.setup.mistake) and chance.random() < MISPLACED_SHARE:
+        plan.setup = replace(plan.setup, mistake=chance.choice((AMPERES, NO_OUTLETS)))
     return plan
 
 

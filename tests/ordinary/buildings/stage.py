@@ -19,6 +19,7 @@ from tangleway.capacity import MeterSettings
 from tangleway.runtime import DevicePorts, end_tasks
 from tangleway.runtime.clock import ManualClock
 from tests.ordinary.buildings.judge import LEAST_A, Record
+from tests.ordinary.buildings.meter_setup import NO_OUTLETS
 from tests.ordinary.buildings.plan import LEAVES_S, RUN_S, VOLTS
 from tests.support.chargers import mqtt_site
 from tests.support.chargers.memory_broker import MemoryBroker, cut_client
@@ -62,7 +63,7 @@ async def _play(plan, broker, journal):
         record.cars.append([bay.amperes for bay in bays])
         record.offers.append([bay.offers[-1] for bay in bays])
 
-        meter.report(at_s, record.grid)
+        meter.report(at_s, record)
         await asyncio.sleep(0)
         for bay in bays:
             await bay.serve(at_s)
@@ -172,21 +173,29 @@ class GridMeter:
         self._plan, self._broker, self._noise = plan, broker, random.Random(1)
         self._watts, self._sent, self._sent_s = None, None, 0
 
-    def report(self, at_s, grid):
+    def report(self, at_s, record):
         plan = self._plan
         fault = plan.fault if at_s >= plan.fault_s else ""
         if at_s % plan.every_s != plan.every_s // 2 or fault == "dead":
             return
         if not (fault == "frozen" and self._watts):
-            self._watts = self._measured_w(grid[max(0, at_s - plan.lag_s)])
+            self._watts = self._measured_w(self._currents_a(record, max(0, at_s - plan.lag_s)))
 
         if plan.only_changes and self._sent and at_s < self._sent_s + HEARTBEAT_S:
             changes_w = (abs(a - b) for a, b in zip(self._watts, self._sent, strict=True))
             if max(changes_w) < CHANGE_W:
                 return
         self._sent, self._sent_s = self._watts, at_s
+        if any(self._watts[1:] if plan.by_phase else self._watts[:1]):
+            record.zeros_until_s = min(record.zeros_until_s, at_s)
         for topic, payload in plan.setup.messages(self._watts[0], self._watts[1:]):
             self._broker.take(topic, payload)
+
+    def _currents_a(self, record, at_s):
+        """Return the currents at the place of the meter."""
+        if self._plan.setup.mistake != NO_OUTLETS:
+            return record.grid[at_s]
+        return [a - b for a, b in zip(record.grid[at_s], record.wires[at_s], strict=True)]
 
     def _measured_w(self, currents_a):
         """Return the sum, and the power of each phase."""
