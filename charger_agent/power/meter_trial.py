@@ -15,13 +15,10 @@ from typing import Literal, NamedTuple
 from ledger_core.units import W_PER_KW
 from tangleway.capacity import BuildingMeter, MeterSettings
 from tangleway.capacity.building_meter import reversal_remedy
-from tangleway.capacity.free_power import SETTLES_S
 from tangleway.capacity.meter_checks import VISIBLE_W, GridValue, opposed_phases
+from tangleway.capacity.meter_delay import SAMPLED_S, SETTLES_S
 from tangleway.capacity.setup_checks import OVERLOAD_MAX, SizeCheck, size_remedy
 from tangleway.runtime import Clock
-
-FIRST_VALUE_WAIT_S = 65.0
-"""How long to wait for the meter's first value. [simulated s]"""
 
 FAST_S = 12.0
 """The longest interval or lag without a warning: the recommended 10 s, and some jitter.
@@ -83,7 +80,7 @@ class MeterTrial:
 
     async def await_value(self) -> None:
         """Wait until the meter has sent a value, or seems to be silent."""
-        until_s = self._clock.story_s() + FIRST_VALUE_WAIT_S
+        until_s = self._clock.story_s() + SAMPLED_S
         while not self._values and self._clock.story_s() < until_s:
             await self._clock.sleep_story(POLL_S)
 
@@ -202,7 +199,7 @@ class MeterTrial:
 
     def _mistakes(self) -> list[MeterFinding]:
         """Return the mistake in the meter's set-up that shows without a test charge, if any."""
-        if fault := self._meter.source_fault:
+        if fault := self._meter.silence_cause:
             return [MeterFinding("building_setup", "failed", fault)]
         if not self._values:
             return []

@@ -30,7 +30,9 @@ def read_outlets(site: Site, powers_w: Mapping[str, int], now_s: float) -> Outle
 
     is_alone = sum(map(bool, site.demands_w.values())) == 1
     return OutletReading(
-        SiteDraw(tuple(measured.values()), is_alone), SiteDraw(tuple(possible.values()), is_alone)
+        SiteDraw(tuple(measured.values()), is_alone),
+        SiteDraw(tuple(possible.values()), is_alone),
+        has_offline=any(site.unreached_w.values()),
     )
 
 

@@ -71,6 +71,8 @@ class OutletReading(NamedTuple):
     """What their meters show, which may be a minute old."""
     possible: SiteDraw
     """The most that they can be drawing: a car may use a new limit before its meter shows it."""
+    has_offline: bool = False
+    """Whether that includes the share of an outlet that is offline."""
 
     @classmethod
     def of(cls, power_w: float) -> Self:

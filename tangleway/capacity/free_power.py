@@ -11,6 +11,8 @@ is therefore only known as a range, and there are three rules:
 The controller trusts every value that it gets; `meter_checks` detects frozen and reversed meters.
 """
 
+import math
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import replace
@@ -19,13 +21,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from tangleway.capacity.building_load import OutletReading, SiteDraw, building_load_w
-
-SETTLES_S = 125.0
-"""How long a meter may need to show a change: a value each minute that is a minute old.
-[simulated s]"""
-
-OUTLET_DELAY_S = 90.0
-"""How long an outlet's own meter may need to show a change. [simulated s]"""
+from tangleway.capacity.meter_delay import OUTLET_DELAY_S, SETTLES_S
 
 MERGED_S = 1.0
 """Values that follow each other more quickly are remembered as one. [simulated s]"""
@@ -61,8 +57,19 @@ class FreePower:
         self.limit_w = 0.0
         """The limit for all outlets together; never more than the connection. [W]"""
 
-    def add(self, at_s: float, grid_w: Sequence[float], outlets: OutletReading) -> None:
-        """Update the limit with the meter's value for each phase. [simulated s, W]"""
+    def add(
+        self,
+        at_s: float,
+        grid_w: Sequence[float],
+        outlets: OutletReading,
+        *,
+        shown_since_s: float = -math.inf,
+    ) -> None:
+        """Update the limit with the meter's value for each phase. [simulated s, W]
+
+        Args:
+            shown_since_s: The earliest time whose draw of the cars the value can contain.
+        """
         building_w = building_load_w(grid_w, outlets.measured)
         total_w = len(grid_w) * max(grid_w)
         shown_w = total_w
@@ -71,7 +78,7 @@ class FreePower:
         self._remember(_Sample(at_s, outlets, building_w, shown_w, total_w))
 
         surely_free_w = self._connection_w - max(each.building_w for each in self._samples)
-        maybe_free_w = self._connection_w - self._lowest_building_w(grid_w)
+        maybe_free_w = self._connection_w - self._lowest_building_w(grid_w, shown_since_s)
         limit_w = min(max(self.limit_w, surely_free_w), maybe_free_w)
         self.limit_w = max(0.0, min(limit_w, self._connection_w))
 
@@ -91,24 +98,34 @@ class FreePower:
         while len(samples) > 1 and samples[1].at_s <= sample.at_s - SETTLES_S:
             samples.popleft()
 
-    def _lowest_building_w(self, grid_w: Sequence[float]) -> float:
+    def _lowest_building_w(self, grid_w: Sequence[float], shown_since_s: float) -> float:
         """Return the lowest load that the building can have at a value of the meter. [W]
 
         A late meter still shows an overload after the cars have reduced their power. Their highest
-        draw since the overload began counts, so that the same excess is not taken from them again.
+        draw since the overload began counts, so that the same excess is not taken from them again,
+        until the meter has had time to show the reduction.
         """
-        latest = self._samples[-1]
-        newest_first = reversed(self._samples)
-        overload = list(takewhile(lambda each: each.total_w > self._connection_w, newest_first))
-        if not overload:
-            return self._without_highest_w(grid_w, [it.outlets.possible for it in self._samples])
+        samples = list(self._samples)
+        latest = samples[-1]
+        overload = list(takewhile(lambda it: it.total_w > self._connection_w, reversed(samples)))
+        calm = samples[: len(samples) - len(overload)]
+        # A draw holds until the next sample, so the last one before that time counts, too.
+        first = max(0, bisect_right(samples, shown_since_s, key=attrgetter("at_s")) - 1)
+        recent = samples[first:]
 
-        # A slight overload can wait until the outlets' meters show whether a car has started.
+        # A slight overload can wait until it is clear whether cars have started or been reduced.
         is_slight = latest.total_w <= HARMLESS_SHARE * self._connection_w
-        if is_slight and latest.at_s < overload[-1].at_s + OUTLET_DELAY_S:
-            return self._without_highest_w(grid_w, [it.outlets.possible for it in overload])
+        if not overload or (is_slight and latest.at_s < overload[-1].at_s + OUTLET_DELAY_S):
+            return self._without_highest_w(grid_w, [it.outlets.possible for it in recent])
 
+        overload = overload[: len(recent)]
         lowest_w = self._without_highest_w(grid_w, [it.outlets.measured for it in overload])
+        is_unreported = len(latest.outlets.possible.cars) > len(latest.outlets.measured.cars)
+        if is_unreported and first < len(calm) and (started_w := _unreported_start_w(calm)):
+            before = calm[-1].outlets
+            reported_w = self._without_highest_w(grid_w, [before.measured])
+            possible_w = self._without_highest_w(grid_w, [before.possible])
+            lowest_w = min(lowest_w, max(possible_w, reported_w - started_w))
         # If the meter's value has fallen meanwhile, it already shows that part of the reduction.
         shown_w = _largest_fall([each.shown_w for each in reversed(overload)])
         return min(lowest_w + shown_w, latest.building_w)
@@ -119,6 +136,18 @@ class FreePower:
         # A single-phase car has the higher current, and a three-phase one the higher power.
         highest = (max(draws, key=attrgetter(size)) for size in ("load_w", "power_w"))
         return min(building_load_w(grid_w, replace(each, is_alone=is_alone)) for each in highest)
+
+
+def _unreported_start_w(samples: Sequence[_Sample]) -> float:
+    """Return the rise that the meter has shown since a car got power, if no outlet has yet. [W]"""
+    latest = samples[-1]
+    allowed = len(latest.outlets.possible.cars)
+    if allowed <= len(latest.outlets.measured.cars):
+        return 0.0
+    before = next((it for it in reversed(samples) if len(it.outlets.possible.cars) < allowed), None)
+    if before is None or latest.at_s > before.at_s + OUTLET_DELAY_S:
+        return 0.0
+    return max(0.0, latest.building_w - before.building_w)
 
 
 def _largest_fall(values: Sequence[float]) -> float:

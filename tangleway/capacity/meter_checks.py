@@ -8,7 +8,8 @@ import math
 from collections import deque
 from typing import NamedTuple
 
-from tangleway.capacity.free_power import HARMLESS_SHARE, SETTLES_S
+from tangleway.capacity.free_power import HARMLESS_SHARE
+from tangleway.capacity.meter_delay import SAMPLED_S, SETTLES_S
 
 VISIBLE_W = 1_000
 """A change of the cars' power that every meter shows. [W]"""
@@ -27,9 +28,6 @@ REPEATS_MAX = 2
 
 STILL_S = 900.0
 """How long such a meter may keep one value while no car charges. [simulated s]"""
-
-SAMPLED_S = 65.0
-"""A change that lasts this long cannot fall between two values of a meter. [simulated s]"""
 
 MATCH_SHARE = 0.1
 """How closely the meter's change must match that of the cars to count as theirs."""
@@ -61,6 +59,8 @@ class GridValue(NamedTuple):
     """Whether the cars' power had been steady for so long that even a late meter showed it."""
     limit_w: float = math.inf
     """The cars' limit until then."""
+    possible_w: float = 0.0
+    """The most that the cars can be drawing, which rises before their meters show it."""
 
 
 def _forget_old(values: deque[GridValue]) -> None:
@@ -100,6 +100,11 @@ class RepeatCheck:
             # The cars' change was so brief that it may have fallen between two meter values.
             self._stale_since_s = math.inf
         return self._stale_since_s < math.inf
+
+    @property
+    def changed_at_s(self) -> float:
+        """When the meter first sent its latest value. [simulated s]"""
+        return self._changes[-1].at_s
 
     def may_be_frozen(self, now_s: float) -> bool:
         """Return whether the ripple has been missing for long. Only a car's start can prove it."""
@@ -171,6 +176,7 @@ class DirectionCheck:
         self._cars_on_at_s = -math.inf
         self._steady_w = 0.0
         self._steady_since_s = -math.inf
+        self._tested_at_s = -math.inf
         self.has_shown_import = False
         self.score = UNKNOWN
         self.has_large_roof = False
@@ -190,9 +196,9 @@ class DirectionCheck:
         """Return whether a negative value can be trusted to be an export."""
         return not self.is_reversed and at_s >= self._impossible_at_s + SETTLES_S
 
-    def add(self, value: GridValue, *, may_cars_draw: bool) -> bool:
+    def add(self, value: GridValue) -> bool:
         """Process a value; return whether the meter has just failed a test."""
-        if may_cars_draw:
+        if value.possible_w > 0:
             self._cars_on_at_s = value.at_s
         if abs(value.cars_w - self._steady_w) > VISIBLE_W:
             self._steady_w = value.cars_w
@@ -205,14 +211,23 @@ class DirectionCheck:
         is_right = False if self._begins_impossible_export(value) else self._test_change(value)
         if is_right is None:
             return False
+        self._count_test(value, is_right=is_right)
+        return not is_right
 
+    def add_opposed_step(self, value: GridValue, began_s: float, phases: tuple[int, ...]) -> None:
+        """Count a step against which the meter has moved, unless it has been a test already."""
+        if self._tested_at_s < began_s:
+            self.opposed_phases = phases
+            self._count_test(value, is_right=False)
+
+    def _count_test(self, value: GridValue, *, is_right: bool) -> None:
+        self._tested_at_s = value.at_s
         if is_right:
             self.score = min(FOLLOWS, self.score + 1)
         else:
             self.score = max(SURELY_REVERSED, min(UNKNOWN, self.score - 1))
         self._values = deque([value], VALUES_MAX)
         self._match = None
-        return not is_right
 
     def _begins_impossible_export(self, value: GridValue) -> bool:
         """Return whether the meter begins to show more export than the fuse would carry."""

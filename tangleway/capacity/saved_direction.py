@@ -1,12 +1,13 @@
-"""Saves what a site has learned about its meter's direction and unit, for its next start."""
+"""Saves what a site has learned about its meter's direction, unit and place, for its next start."""
 
 import contextlib
 import hashlib
 
 import msgspec
 
-from tangleway.capacity.meter_checks import FOLLOWS, DirectionCheck
-from tangleway.capacity.setup_checks import SizeCheck
+from tangleway.capacity.meter_checks import FOLLOWS
+from tangleway.capacity.meter_reading import CheckedReading
+from tangleway.capacity.placement_check import LACKS_CARS, SHOWS_CARS, UNTESTED
 from tangleway.runtime import Journal, JournalDamagedError, JournalUnavailableError
 
 DIRECTION_NOTE = "meter_direction"
@@ -20,19 +21,23 @@ class _Knowledge(msgspec.Struct, frozen=True):
     has_large_roof: bool = False
     has_shown_power: bool = False
     has_shown_watts: bool = False
+    may_lack_outlets: bool = False
+    imports_at_night: bool = False
+    """Proves the direction of a meter that does not include the outlets."""
 
 
 class SavedDirection:
     """The checks of a meter in the journal. They are forgotten when the meter's settings change.
 
-    A failed test is not saved, because the usual repair, turning a clamp, changes no setting.
+    A failed test of the direction is not saved, because the usual repair, turning a clamp, changes
+    no setting.
     """
 
-    def __init__(
-        self, check: DirectionCheck, journal: Journal, settings: msgspec.Struct, *, size: SizeCheck
-    ) -> None:
-        self._check = check
-        self._size = size
+    def __init__(self, reading: CheckedReading, journal: Journal, settings: msgspec.Struct) -> None:
+        self._check = reading.direction
+        self._size = reading.size
+        self._placement = reading.placement
+        self._counts_outlets = reading.counts_outlets
         self._journal = journal
         text = msgspec.json.encode(settings, order="sorted", enc_hook=str)
         self._meter = hashlib.sha256(text).hexdigest()
@@ -47,14 +52,19 @@ class SavedDirection:
             self._check.has_large_roof = self._saved.has_large_roof
             self._size.has_shown_power |= self._saved.has_shown_power or self._saved.follows_cars
             self._size.has_shown_watts |= self._saved.has_shown_watts or self._saved.follows_cars
-            if self._saved.follows_cars:
+            if self._saved.follows_cars if self._counts_outlets else self._saved.imports_at_night:
                 self._check.score = FOLLOWS
+                self._placement.score = SHOWS_CARS
+            if self._saved.may_lack_outlets:
+                self._placement.score = LACKS_CARS
 
     async def save(self) -> None:
         """Save the knowledge if it has changed."""
         known = _Knowledge(
             self._meter,
-            follows_cars=self._check.score == FOLLOWS,
+            follows_cars=self._counts_outlets and self._check.score == FOLLOWS,
+            imports_at_night=not self._counts_outlets and self._check.score == FOLLOWS,
+            may_lack_outlets=self._placement.score < UNTESTED,
             has_large_roof=self._check.has_large_roof,
             has_shown_power=self._size.has_shown_power,
             has_shown_watts=self._size.has_shown_watts,

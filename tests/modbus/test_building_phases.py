@@ -32,7 +32,7 @@ async def read(name, phases_a, *, site_phases=3, total_a=None):
     )
     reading = asyncio.create_task(meter.run())
     try:
-        await until(lambda: meter.building_w is not None)
+        await until(lambda: meter.building_w is not None or meter.fault)
     finally:
         await end_tasks(reading)
         await server.stop()
@@ -56,6 +56,7 @@ async def test_total_power_is_used_if_all_phase_readings_are_zero():
     assert await read("carlo_gavazzi_em24", (0, 0, 0), total_a=30) == (FUSE_A - 10, "")
 
 
-async def test_single_phase_meter_on_a_three_phase_supply_raises_an_alert():
-    _, fault = await read("sunspec", (12,))
+async def test_single_phase_meter_on_a_three_phase_supply_raises_an_alert_and_frees_no_power():
+    free_a, fault = await read("sunspec", (12,))
+    assert free_a == 0
     assert fault.startswith("it reports only 1 of the supply's 3 phases")

@@ -11,9 +11,9 @@ from contextlib import closing
 from pathlib import Path
 
 from tangleway.capacity import MeterSettings
-from tangleway.capacity.meter_checks import FOLLOWS, DirectionCheck
+from tangleway.capacity.meter_checks import FOLLOWS
+from tangleway.capacity.meter_reading import CheckedReading
 from tangleway.capacity.saved_direction import SavedDirection
-from tangleway.capacity.setup_checks import SizeCheck
 from tangleway.node.store.copy_mark import CopyMark, Doubt, DoubtReason
 from tangleway.node.store.data_directory import DataDirectory
 from tangleway.runtime import MemoryJournal
@@ -40,10 +40,9 @@ class OwnMeter:
 
 async def direction_notes():
     """Return the journal's notes once a meter has followed the cars."""
-    check, journal = DirectionCheck(CONNECTION_W), MemoryJournal()
-    check.score = FOLLOWS
-    size = SizeCheck(CONNECTION_W, counts_outlets=True)
-    await SavedDirection(check, journal, METER, size=size).save()
+    reading = CheckedReading(CONNECTION_W, start_w=4_140, counts_outlets=True)
+    reading.direction.score = FOLLOWS
+    await SavedDirection(reading, journal := MemoryJournal(), METER).save()
     return {name: value.decode() for name, value in (await journal.notes("")).items()}
 
 

@@ -54,7 +54,7 @@ CASES = {
     "watts as kilowatts": ({"signs": (1_000,) * 3}, "ok skipped failed", "6000000 W at a"),
     "zeros": ({"signs": (0, 0, 0)}, "ok warning", "`path` or `phase_paths`"),
     "a home battery": ({"battery": True}, "ok warning", "no home battery"),
-    "one phase of three": ({"signs": (1,)}, "ok warning failed", "only 1 of the supply's 3"),
+    "one phase of three": ({"signs": (1,)}, "ok skipped failed", "only 1 of the supply's 3"),
 }
 """The meter's habits, the verdicts on its interval, direction, lag and set-up, and some words."""
 

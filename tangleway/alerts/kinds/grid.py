@@ -19,8 +19,8 @@ BUILDING_METER_WRONG = AlertKind(
     sales=Sales.GO_ON,
     cause="{reason}",
     remedy="correct its options",
-    meaning="The building's meter is reversed, lacks a phase, or has the wrong unit or topic. The"
-    " site may overload its fuse.",
+    meaning="The building's meter is reversed, lacks a phase or the outlets, or has the wrong unit"
+    " or topic. Cars may get too little power, or none.",
     steps="Correct the table `[meter]` as the alert says, and restart the site at once.",
 )
 

@@ -65,7 +65,8 @@ def main():
             say(f"building {seed} misses {verdict.misses}: {meter}, {plan.loads}; {verdict}")
 
     longest_s = max(each.longest_overload_s for each in verdicts)
-    say(f"overloaded for {sum(each.overload_s for each in verdicts)} s, at most {longest_s} s in a row")
+    overload_s = sum(each.overload_s for each in verdicts)
+    say(f"overloaded for {overload_s} s, at most {longest_s} s in a row")
     show_totals([each for each in verdicts if not each.accepted])
     wrong = sum(bool(each.misses) for each in verdicts)
     accepted = sum(bool(each.accepted) for each in verdicts)

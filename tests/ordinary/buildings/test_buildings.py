@@ -7,8 +7,10 @@ import pytest
 from tangleway.runtime import MemoryJournal
 from tests.ordinary.buildings.judge import Verdict
 from tests.ordinary.buildings.meter_setup import (
+    AMPERES,
     KILOWATTS,
     MISSING_PHASES,
+    NO_OUTLETS,
     SEVERAL_TOPICS,
     MeterSetup,
 )
@@ -21,7 +23,9 @@ pytestmark = pytest.mark.heavy
 
 
 @pytest.mark.seeds(
-    *slow_after(2, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26, 720075])
+    *slow_after(2, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26, 720075]),
+    760118,
+    84379955,
 )
 def test_generated_building_has_no_overload_lost_energy_extra_pauses_or_false_alerts(seed):
     plan = plan_of("buildings", seed)
@@ -50,6 +54,8 @@ def house(setup, *, phases=3):
 HOUSES = {
     "three channels at one phase": house(MeterSetup(channels=3), phases=1),
     "kilowatts": house(MeterSetup(mistake=KILOWATTS)),
+    "amperes": house(MeterSetup(mistake=AMPERES)),
+    "without the outlets": house(MeterSetup(mistake=NO_OUTLETS)),
     "one of three phases": house(MeterSetup(mistake=MISSING_PHASES, listed=1)),
     "a topic for each phase": house(MeterSetup(mistake=SEVERAL_TOPICS)),
     "keys with dots": house(MeterSetup(has_dots=True)),
@@ -62,10 +68,29 @@ def test_building_meter_setup_works_or_an_alert_names_the_configuration_mistake(
     verdict = Verdict(plan, record := play(plan))
     assert verdict.misses == [], verdict
     if plan.setup.mistake:  # The judge accepts the loss only with the right alert, in time.
-        loss = "energy" if plan.setup.mistake == SEVERAL_TOPICS else "overload"
-        late = [(at_s + 120, text) for at_s, text in record.alerts]
+        assert verdict.overload_s == 0
+        late = [(at_s + 300, text) for at_s, text in record.alerts]
+        is_due = plan.setup.mistake != NO_OUTLETS
         for alerts in ([], [(0, "building meter: it sends nothing")], late):
-            assert Verdict(plan, replace(record, alerts=alerts)).misses == [loss, "alert"]
+            misses = Verdict(plan, replace(record, alerts=alerts)).misses
+            assert misses == verdict.accepted + ["alert"] * is_due
+
+
+def test_checker_accepts_no_overload_behind_a_wrong_meter_even_with_its_alert():
+    plan = HOUSES["one of three phases"]
+    record = play(plan)
+    record.wires = [[20] * 3] * RUN_S
+    record.grid = [[each + 20 for each in row] for row in plan.building]
+    verdict = Verdict(plan, record)
+    assert (verdict.misses, verdict.accepted) == (["overload"], ["energy"])
+
+
+def test_meter_in_kilowatts_beside_solar_panels_is_reported_promptly_and_pauses_no_car():
+    plan = house(MeterSetup(mistake=KILOWATTS))
+    plan.building = [[-12] * 3] * RUN_S
+    verdict = Verdict(plan, record := play(plan))
+    assert verdict.pauses == 0
+    assert record.alerts[0][0] <= plan.cars[0].comes_s + 240
 
 
 def test_checker_detects_injected_overload_pauses_lost_energy_and_false_alert():

@@ -5,10 +5,9 @@ with a record in which each outlet's power stands for its current under that lim
 """
 
 import copy
-import re
 from dataclasses import replace
 
-from tests.ordinary.buildings.meter_setup import ALERTS, SEVERAL_TOPICS, evident_at_s
+from tests.ordinary.buildings.meter_setup import ALERTS, evident_at_s
 from tests.ordinary.sites.judge import (
     Accepted,
     Failure,
@@ -36,15 +35,15 @@ def judged(plan, record, judge):
 
     blind = [each for check in OF_CURRENTS for each in check(plan, record)]
     currents = [*_overloads_of_limits(plan, record), *_shares_and_alerts(plan, record)]
-    is_silenced = False
+    is_named = False
     if plan.supply.building and plan.supply.building.setup.mistake:
-        is_silenced = any(ALERTS[SEVERAL_TOPICS] in each.detail for each in currents)
-        currents = _behind_wrong_meter(plan, record, currents)
         right_alert = ALERTS[plan.supply.building.setup.mistake]
+        is_named = any(right_alert in each.detail for each in currents)
+        currents = _behind_wrong_meter(plan, record, currents)
         found = [each for each in found if right_alert not in each.detail]
     found = [each for each in found if each not in blind and not _names_silence(plan, each)]
     found += currents
-    if is_silenced:  # Cars get only `silent_w`, which is 0 here.
+    if is_named:  # Cars may get only `silent_w`, which is 0 here.
         found = [Accepted(*each) if each.cause == "no power" else each for each in found]
     return [each for each in found if judge is not failures or not isinstance(each, Accepted)]
 
@@ -63,16 +62,11 @@ def _names_silence(plan, failure):
 
 
 def _behind_wrong_meter(plan, record, found):
-    """Require the alert about a meter's set-up. With it, an overload of a phase is accepted.
-
-    A meter with several topics counts as silent instead, so it excuses no overload.
-    """
+    """Require the alert about a meter's set-up. It excuses no overload."""
     mistake, judged_s = plan.supply.building.setup.mistake, plan.story_s + plan.heals_s
     others = [each for each in found if ALERTS[mistake] not in each.detail]
     if len(others) < len(found):
-        if mistake == SEVERAL_TOPICS:
-            return others
-        return [Accepted(*each) if re.match(r"L\d:", each.detail) else each for each in others]
+        return others
 
     traces = record.traces.values()
     cars_w = [sum(each.power_w(at_s) for each in traces) for at_s in range(judged_s)]

@@ -43,14 +43,14 @@ def test_overload_check_flags_two_single_phase_cars_only_if_they_share_a_phase(s
     assert [each.detail[:2] for each in _overloads_of_limits(plan, record)] == overloaded
 
 
-def test_checker_accepts_an_overload_from_a_misconfigured_meter_only_with_an_alert():
+def test_checker_accepts_no_overload_from_a_misconfigured_meter_and_requires_its_alert():
     supply = Supply(FUSE_A, building=Building(5, setup=MeterSetup(mistake=KILOWATTS)))
     plan = supplied(Plan("ocpp16", 16, 20, {1: Device()}), supply)
     record = Record(traces={1: Trace((0, 16 * AMPERE_W))})
     alert, overload = Failure("alert", 0, ALERTS[KILOWATTS]), Failure("overload", 0, "L1: 33 A")
     cases = ([alert], [alert, overload], [], [alert, overload._replace(detail="the operator: 9 A")])
     outcomes = [outcome(_behind_wrong_meter(plan, record, found)) for found in cases]
-    assert outcomes == ["right", "accepted", "wrong", "wrong"]
+    assert outcomes == ["right", "wrong", "wrong", "wrong"]
 
 
 class Seen:

@@ -103,6 +103,7 @@ def test_a_home_battery_is_charged_first_and_not_emptied_into_the_car():
 def test_power_drawn_by_a_car_is_not_taken_for_a_solar_surplus_if_the_meter_lags():
     day = steady_day(0, until_h=8.4, trouble="battery", named_kwh=40, kwh=40)
     day.lag_s = 60
+    day.building_w[:, HOURS < 7.96] = 3_000  # More than the battery hides, which proves the unit.
     record = play(day)
     assert record.cars_w.any()
     assert power_w(record, 8.35) == 0

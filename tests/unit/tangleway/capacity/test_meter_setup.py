@@ -24,6 +24,7 @@ class Site:
     """A meter behind the `mqtt` driver, and cars that draw `cars_w`."""
 
     def __init__(self, options, *, connection_w=17_250, phases=3, journal=None, **keys):
+        supply = {"phase_v": keys.pop("phase_v")} if "phase_v" in keys else {}
         self.broker, self.clock, self.cars_w = MemoryBroker(), ManualClock(), 0
         self.capacity = ImportCapacity(connection_w, clock=self.clock)
         options = {"broker": mqtt_site.URL, "topic": "meter", **options}
@@ -34,6 +35,7 @@ class Site:
             outlets_w=lambda: self.cars_w,
             journal=journal,
             phases=phases,
+            **supply,
         )
 
     async def send(self, report, *, topic="meter", for_s=30):
@@ -96,14 +98,14 @@ def test_three_phase_meter_with_fewer_than_three_phase_paths_reports_a_fault(dri
     ],
     ids=["kilowatts", "zeros", "100 W", "kilowatts at a large site", "without the outlets"],
 )
-async def test_implausibly_low_readings_raise_an_alert_after_five_minutes_of_charging(shown, keys):
+async def test_implausibly_low_readings_raise_an_alert_after_215_s_of_charging(shown, keys):
     async with running(**keys) as site:
-        for cars_w, for_s in ((1_000, 360), (1_400, 180), (0, 60), (11_000, 90)):
+        for cars_w, for_s in ((1_000, 360), (1_400, 120), (0, 60), (11_000, 60)):
             site.cars_w = cars_w
             await site.send(shown, for_s=for_s)
         assert site.meter.fault == ""
 
-        await site.send(shown, for_s=60)
+        await site.send(shown, for_s=90)
         assert site.meter.fault.startswith(TOO_LOW)
         assert "`unit` and its `path`" in site.meter.fault
         await site.send(14_500)
@@ -124,11 +126,52 @@ async def test_amperes_read_as_watts_raise_an_alert_at_any_size_of_connection(fu
 
 
 async def test_home_battery_that_keeps_the_meter_around_zero_is_not_taken_for_amperes():
-    async with running() as site:
+    async with running(phase_v=230) as site:
         site.cars_w = 11_000
-        for shown_w in (150, 40, -30, 120, 60, 5) * 4:
+        for shown_w in (151, 40, -30, 120, 60, 5) * 4:
             await site.send(shown_w)
-        assert site.meter.fault == ""
+        assert (site.meter.fault, site.capacity.power_w()) == ("", 17_250 - 120)
+
+
+@pytest.mark.parametrize(
+    ("paths", "shown", "limit_w"),
+    [
+        (PHASES, 3.0, 8_250),
+        (PHASES, -3.0, 8_250),
+        (PHASES, 15, 6_450),
+        (PHASES[:1], 40, 4_140),
+        (PHASES, 0, 4_140),
+        (PHASES, 200, 16_650),
+    ],
+    ids=["kilowatts", "reversed kilowatts", "amperes", "one current", "zeros", "watts"],
+)
+async def test_low_value_counts_in_the_largest_unit_that_it_can_have(paths, shown, limit_w):
+    options = {"phase_paths": paths} if paths == PHASES else {"path": paths[0]}
+    async with running(options) as site:
+        await site.send(dict.fromkeys(paths, shown))
+        assert site.capacity.power_w() == limit_w
+
+
+@pytest.mark.parametrize("silent_w", [0, 2_000])
+async def test_meter_that_shows_only_zeros_while_a_car_charges_leaves_silent_w(silent_w):
+    async with running(silent_w=silent_w) as site:
+        site.cars_w = 4_140
+        await site.send(0, for_s=240)
+        assert site.capacity.power_w() == silent_w
+        assert site.meter.fault.startswith(TOO_LOW)
+
+        site.cars_w = 0
+        await site.send(400)
+        assert (site.capacity.power_w(), site.meter.fault) == (17_250 - 400, "")
+
+
+async def test_meter_with_a_missing_phase_counts_as_silent():
+    async with running({"phase_paths": PHASES[:2]}, silent_w=4_200) as site:
+        await site.send(dict.fromkeys(PHASES, 900))
+        assert site.capacity.power_w() == 4_200
+        alert = connection_alerts(site.capacity, site.meter, None)["building meter"]
+        assert "only 2 of the supply's 3 phases" in alert
+        assert alert.endswith("the outlets get at most 4.2 kW together")
 
 
 async def test_low_readings_raise_no_alert_if_the_meter_excludes_the_outlets():
@@ -161,6 +204,7 @@ async def test_zero_readings_raise_no_alert_once_the_meter_has_shown_power_even_
         site.cars_w = 3_700
         await site.send(0, for_s=360)
         assert site.meter.fault.startswith(TOO_LOW) == is_new
+        assert site.capacity.power_w() == (0 if is_new else 17_250)
 
 
 @pytest.mark.parametrize("channels", [(0, 1, 2), (0, 1, 0, 1)])

@@ -42,7 +42,7 @@ class House:
     def __init__(self, building_a, *, journal=None, **settings):
         self.building_a, self.wants_a, self.car_a = building_a, 0, 0
         self.signs, self.lag_s, self.noise_w = (1, 1, 1), 0, 9
-        self.shown = PhasePowers
+        self.shown, self.is_offline = PhasePowers, False
         self.cars_a, self.fuse_a, self.was_silent = [], [], False
         self._history, self._noise = deque(), random.Random(1)
 
@@ -60,6 +60,8 @@ class House:
     def _read_outlets(self):
         measured = OutletReading.of(self.car_a * A).measured
         possible = OutletReading.of(max(self.car_a, *self.cars_a[-25:], 0) * A).measured
+        if self.is_offline:
+            return OutletReading(SiteDraw(), possible, has_offline=True)
         return OutletReading(measured, possible)
 
     @property
@@ -267,15 +269,103 @@ async def test_meter_reversed_after_its_direction_was_learned_is_detected_at_the
         assert sum(each > 25.1 for each in site.fuse_a) <= 1
 
 
-async def test_meter_that_excludes_the_outlets_is_believed_about_exports_only_after_an_import():
-    async with house(-15.5, counts_outlets=False) as site:
+async def test_reversed_meter_that_excludes_the_outlets_does_not_take_a_load_for_an_export():
+    async with house(-5, counts_outlets=False) as site:
+        site.signs = (-1, -1, -1)
+        await site.run_for(200)
+        site.building_a = 21.5
         await site.run_for(10)
-        assert site.limit_a == 9
-        site.building_a = 1
+        assert site.limit_a == 3
+
+
+@pytest.mark.parametrize(("night_a", "limit_a"), [(1, 25), (-1, 9)], ids=["right", "reversed"])
+async def test_import_at_night_proves_the_sign_of_a_meter_that_excludes_the_outlets(
+    night_a, limit_a
+):
+    async with house(night_a, counts_outlets=False, journal=(journal := MemoryJournal())) as site:
+        site.meter.learn_direction_at_night(lambda: True)
+        await site.run_for(20)
+    async with house(-15.5, counts_outlets=False, journal=journal) as site:
         await site.run_for(10)
-        site.building_a = -15.5
-        await site.run_for(140)
-        assert site.limit_a == 25
+        assert site.limit_a == limit_a
+
+
+def without_car(site):
+    return lambda phases_w: PhasePowers([each - VOLTS * site.car_a for each in phases_w])
+
+
+async def test_meter_that_lacks_the_outlets_is_reported_and_overloads_only_once():
+    async with house(4.5, journal=(journal := MemoryJournal())) as site:
+        site.shown, site.wants_a = without_car(site), 20
+        await site.run_for(60)
+        site.building_a = 14.5
+        await site.run_for(600)
+        assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 120
+        assert site.car_a == 10
+        assert "`counts_outlets = false`" in site.meter.fault
+
+    async with house(4.5, journal=journal) as site:
+        await site.run_for(10)
+        site.building_a = 14.5
+        await site.run_for(10)
+        site.shown, site.wants_a = without_car(site), 20
+        await site.run_for(600)
+        assert max(site.fuse_a) <= 25
+        assert site.car_a == 10
+
+
+@pytest.mark.parametrize("shown", [PhasePowers, lambda volts: volts[0]], ids=["three", "one"])
+async def test_path_of_a_voltage_leaves_the_cars_silent_w_and_is_reported(shown):
+    async with house(14.5, silent_w=1_000) as site:
+        site.shown = lambda phases_w: shown([VOLTS + each % 19 / 10 for each in phases_w])
+        site.wants_a = 20
+        await site.run_for(600)
+        assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 150
+        assert site.capacity.power_w() == 1_000
+        assert "`path`" in site.meter.fault
+
+
+async def test_outages_of_a_charging_station_are_not_steps_that_the_meter_has_ignored():
+    async with house(3) as site:
+        await site.run_for(200)
+        site.wants_a, site.noise_w = 16, 20
+        for site.is_offline in (False, True) * 3:
+            await site.run_for(50 if site.is_offline else 300)
+        assert (set(site.cars_a[40:]), site.meter.fault) == ({16}, "")
+
+
+async def test_start_of_the_site_during_a_charge_behind_an_untested_meter_pauses_no_car():
+    async with house(3) as site:
+        site.car_a = site.wants_a = 16
+        site.meter.receive(PhasePowers([19 * VOLTS] * 3))
+        await site.run_for(400)
+        assert (min(site.cars_a), site.car_a, site.meter.fault) == (8, 16, "")
+
+
+async def test_load_that_hides_a_cars_start_costs_one_short_reduction_and_raises_no_alert():
+    async with house(8.5) as site:
+        await site.run_for(200)
+        site.building_a, site.wants_a = 3.5, 16
+        await site.run_for(600)
+        assert (site.car_a, site.meter.fault) == (16, "")
+        assert min(site.cars_a[40:]) >= 6
+        assert sum(each < 16 for each in site.cars_a[40:]) * STEP_S <= 30
+
+
+@pytest.mark.parametrize("lag_s", [0, 30])
+async def test_second_rise_of_the_load_is_followed_within_the_meters_learned_delay(lag_s):
+    async with house(2.5) as site:
+        site.lag_s = lag_s
+        await site.run_for(200)
+        site.wants_a = 20
+        await site.run_for(200)
+        site.building_a = 10.5
+        await site.run_for(lag_s + STEP_S)
+        site.building_a = 17.5
+        await site.run_for(lag_s + 40)
+        assert site.limit_a == 7
+        await site.run_for(200)
+        assert min(site.cars_a[40:]) == 7
 
 
 ONE, TWO_KW = (1,), 2_000
@@ -311,3 +401,27 @@ def test_repeated_stale_overload_readings_of_a_lagging_meter_lower_the_limit_onl
     for tenth, (grid_a, car_a) in enumerate([(25, 10), (25, 10), (28, 10), (28, 7), (28, 7)]):
         free.add(tenth / 10, [grid_a * A], OutletReading.of(car_a * A))
     assert free.limit_w == 7 * A
+
+
+def draw(*cars_a):
+    return SiteDraw(tuple(CarDraw(each * A) for each in cars_a))
+
+
+def limit_after_a(*rows):
+    """Return the limit after values every 5 s: the meter's, and the measured and possible draws."""
+    free = FreePower(25 * A)
+    for number, (grid_a, measured, possible) in enumerate(rows):
+        free.add(number * STEP_S, [grid_a * A], OutletReading(measured, possible))
+    return free.limit_w / A
+
+
+@pytest.mark.parametrize(("shown_a", "limit_a"), [(24, 14), (14, 4)], ids=["shown", "not shown"])
+def test_start_that_only_the_buildings_meter_has_shown_is_not_the_buildings_load(shown_a, limit_a):
+    one, both = draw(10), draw(10, 10)
+    rows = (14, one, one), (14, one, both), (shown_a, one, both), (31, one, both)
+    assert limit_after_a(*rows) == limit_a
+
+
+def test_tiny_excess_in_a_value_from_before_a_reduction_does_not_stop_the_cars():
+    before, after = draw(16), draw(6)
+    assert limit_after_a((25, before, before), (25, after, after), (25.1, after, after)) > 15
