@@ -175,7 +175,8 @@ def test_site_that_would_not_sell_rightly_is_not_ready(doctor, case):
 
 
 @pytest.mark.parametrize("case", WARNINGS)
-def test_doubtful_setting_or_silent_address_is_a_warning(doctor, case):
+def test_doubtful_setting_or_silent_address_is_a_warning(doctor, case, monkeypatch):
+    monkeypatch.setattr(address_checks, "SAMPLED_S", address_checks.ANSWER_S)
     edits, words = WARNINGS[case]
     done = doctor(edits, "--json")
 
@@ -218,11 +219,14 @@ def test_healthy_site_has_no_finding(doctor, case):
     assert notable(done, "warning") + notable(done, "failed") == []
 
 
-def test_meter_that_publishes_is_read(doctor, servers):
+def test_meter_that_publishes_more_rarely_than_other_addresses_answer_is_read(
+    doctor, servers, monkeypatch
+):
+    monkeypatch.setattr(address_checks, "ANSWER_S", 0.1)
     is_done = threading.Event()
 
     def publish():
-        while not is_done.wait(0.1):
+        while not is_done.wait(2):
             port = servers.ports["open_broker"]
             paho.mqtt.publish.single("house/power", "1200", hostname="127.0.0.1", port=port)
 

@@ -9,6 +9,7 @@ import asyncio
 import random
 import socket
 import ssl
+import time
 import urllib.request
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import wait
@@ -25,6 +26,7 @@ from tangleway.basics.daemon_executor import DaemonExecutor
 from tangleway.basics.quantity_text import kw_text
 from tangleway.capacity.building_load import MeterPower, PhasePowers
 from tangleway.capacity.drivers import ConnectionSetup, load_meter
+from tangleway.capacity.meter_delay import SAMPLED_S
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
 from tangleway.cli.doctor.seller_checks import SellerFindings, WarningLog, fetch_prices
 from tangleway.devices.device_address import DeviceAddress
@@ -54,8 +56,9 @@ class Probe(NamedTuple):
     subject: str
     """What is there, and its host."""
     attempt: Callable[[], MachineFinding | None]
-    """Blocks for about `ANSWER_S`, and returns None or raises `OSError` unless it knows more."""
+    """Blocks for about `within_s`, and returns None or raises `OSError` unless it knows more."""
     advice: str = CHECK_ADDRESS
+    within_s: float = ANSWER_S
 
 
 def address_findings(
@@ -78,8 +81,10 @@ def address_findings(
             )
 
     attempts = {each: DaemonExecutor().submit(each.attempt) for each in probes}
-    wait(attempts.values(), ANSWER_S + 1)  # Looking up a name has no time limit.
+    began_s = time.monotonic()
     for probe, attempt in attempts.items():
+        # Looking up a name has no time limit.
+        wait([attempt], max(0, began_s + max(probe.within_s, ANSWER_S) + 1 - time.monotonic()))
         try:
             yield attempt.result(0) or MachineFinding(f"{probe.subject} answers")
         except ssl.SSLCertVerificationError as error:
@@ -257,12 +262,15 @@ def _meter_probes(charger: ChargerSettings, *, is_running: bool) -> Iterator[Pro
         return
     topic = meter.options.get("topic")
     subject = f"the building's meter on the topic {topic}" if topic else "the building's meter"
-    advice = "check its options; tangleway doctor charger waits longer for a slow meter"
-    attempt = partial(_read_meter, meter.driver, meter.options, subject=subject)
-    yield Probe(subject, attempt, advice)
+    # The other drivers ask for a value, but this one must wait until the meter sends one.
+    within_s = SAMPLED_S if meter.driver == "mqtt" else ANSWER_S
+    attempt = partial(_read_meter, meter.driver, meter.options, subject=subject, within_s=within_s)
+    yield Probe(subject, attempt, "check its options", within_s)
 
 
-def _read_meter(kind: str, options: Mapping[str, Any], *, subject: str) -> MachineFinding:
+def _read_meter(
+    kind: str, options: Mapping[str, Any], *, subject: str, within_s: float
+) -> MachineFinding:
     log = WarningLog()
 
     async def first_value_w() -> float:
@@ -279,11 +287,17 @@ def _read_meter(kind: str, options: Mapping[str, Any], *, subject: str) -> Machi
         async def wait_for_value() -> None:
             await has_value.wait()
 
+        async def wait_for_warning() -> None:
+            await clock.sleep(ANSWER_S)
+            while not log.lines:
+                await clock.sleep(ANSWER_S)
+
         with suppress(TimeoutError):
-            async with clock.timeout(ANSWER_S):
-                await run_until_first_done(load_meter(kind)(setup).run(receive), wait_for_value())
+            async with clock.timeout(within_s):
+                reading = load_meter(kind)(setup).run(receive)
+                await run_until_first_done(reading, wait_for_value(), wait_for_warning())
         if not values_w:
-            raise ConnectionError(next(iter(log.lines), f"no value within {ANSWER_S:g} s"))
+            raise ConnectionError(next(iter(log.lines), f"no value within {within_s:g} s"))
         return values_w[0]
 
     try:
