@@ -115,8 +115,9 @@ def verdict(played: PlayedPast) -> str:
 
     is_known = knows_payments(played)
     verb = "gain" if gain > 0 else "lose"
-    days = round(played.site.quarters / QUARTERS_A_DAY)
-    start = f"You {verb} {abs(gain):,.0f} {currency} in {days} days {IN_WORDS[strategy]}:"
+    days = max(1, round(played.site.quarters / QUARTERS_A_DAY))
+    period = "one day" if days == 1 else f"{days} days"
+    start = f"You {verb} {abs(gain):,.0f} {currency} in {period} {IN_WORDS[strategy]}:"
     if is_known:
         return (
             f"{start} {best.remains:,.0f} instead of {at_once.remains:,.0f} {currency} remain of"

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
+from statistics import fmean
 
 from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
 from scenarios.checks.result import write_file
@@ -47,6 +48,14 @@ ABOUT = {
 LEFT_OUT_MANY = 20
 """The page shows a warning at the top if more than one in this many sessions could not be
 replayed."""
+
+WEEK_QUARTERS = 7 * QUARTERS_A_DAY
+
+TICKS_MAX = 7
+"""How many labels fit on a time axis."""
+
+TICK_QUARTERS = (1, 2, 4, 8, 12, 24, 48, QUARTERS_A_DAY)
+"""The possible distances between two labels. [quarter hours]"""
 
 
 def write_replay(path: Path, played: PlayedPast) -> None:
@@ -160,37 +169,57 @@ def _busiest_week_figure(played: PlayedPast) -> str:
     busiest = max(range(len(once)), key=once.__getitem__)
     midnight = busiest - site.shown_quarter(busiest) % QUARTERS_A_DAY
     first = max(0, midnight - 3 * QUARTERS_A_DAY)
-    last = min(len(once), first + 7 * QUARTERS_A_DAY)
+    last = min(len(once), first + WEEK_QUARTERS)
 
-    marks = [at for at in range(first, last) if site.shown_quarter(at) % QUARTERS_A_DAY == 0]
-    ticks = tuple((float(at - first), _day_text(site, at, short=True)) for at in marks)
-    axis = Axis(0.0, float(last - first), ticks)
+    axis = _time_axis(site, first, last)
     loads = {
         strategy: _loads_kw(outcome, first, last) for strategy, outcome in played.outcomes.items()
     }
 
-    title = f"The week around {_day_text(site, busiest)}, load in kW"
-    caption = "The highest estimated load is in the middle. Each value covers a quarter hour."
+    period = "The week around" if last - first == WEEK_QUARTERS else "The time around"
+    title = f"{period} {_day_text(site, busiest)}, load in kW"
+    (peak_kw,) = _loads_kw(played.outcomes[AT_ONCE], busiest, busiest + 1)
+    caption = (
+        f"If each car charges at once, the highest estimated load is {kw_text(peak_kw * W_PER_KW)}"
+        f" kW, on {_day_text(site, busiest, short=True)} at"
+        f" {_time_text(site.shown_quarter(busiest))}. Each value covers a quarter hour."
+    )
     return _figure_html(title, caption, _load_chart(title, axis, loads, limit_w=site.limit_w))
+
+
+def _time_axis(site: PastSite, first: int, last: int) -> Axis:
+    """Return an axis for some quarter hours, with their dates, and times if there is room."""
+    step = next(each for each in TICK_QUARTERS if last - first <= each * TICKS_MAX)
+    marks = [at for at in range(first, last) if site.shown_quarter(at) % step == 0]
+    ticks = []
+    for at in marks:
+        label = _time_text(site.shown_quarter(at))
+        if at == marks[0] or site.shown_quarter(at) % QUARTERS_A_DAY == 0:
+            label += "\n" + _day_text(site, at, short=True)
+        ticks.append((float(at - first), label))
+    return Axis(0.0, float(last - first), tuple(ticks))
 
 
 def _usual_day_figure(played: PlayedPast) -> str:
     """Draw the mean load by time of day."""
-    shown = [played.site.shown_quarter(at) % QUARTERS_A_DAY for at in range(played.site.quarters)]
-    loads = {}
-    for strategy, outcome in played.outcomes.items():
-        sums = [0.0] * QUARTERS_A_DAY
-        for quarter, energy_wh in zip(shown, outcome.quarters_wh, strict=True):
-            sums[quarter] += energy_wh
-        days = len(outcome.quarters_wh) / QUARTERS_A_DAY
-        loads[strategy] = [energy / days * S_PER_HOUR / QUARTER_S / W_PER_KW for energy in sums]
+    loads = {name: _mean_day_kw(played.site, outcome) for name, outcome in played.outcomes.items()}
+    peaks = ", ".join(
+        f"{name} {kw_text(max(day) * W_PER_KW)} kW at {_time_text(day.index(max(day)))}"
+        for name, day in loads.items()
+    )
 
     ticks = tuple((float(hour * 4), f"{hour:02}:00") for hour in range(0, 25, 6))
     title = "A usual day, mean load in kW"
-    caption = "Cars that wait for cheap hours all charge at the same time, at night."
-    return _figure_html(
-        title, caption, _load_chart(title, Axis(0.0, float(QUARTERS_A_DAY), ticks), loads)
-    )
+    chart = _load_chart(title, Axis(0.0, float(QUARTERS_A_DAY), ticks), loads)
+    return _figure_html(title, f"The highest mean loads: {peaks}.", chart)
+
+
+def _mean_day_kw(site: PastSite, outcome: WayOutcome) -> list[float]:
+    """Return the mean load in each quarter hour of the day, over the days that the file has it."""
+    loads: list[list[float]] = [[] for _ in range(QUARTERS_A_DAY)]
+    for at, load_kw in enumerate(_loads_kw(outcome, 0, site.quarters)):
+        loads[site.shown_quarter(at) % QUARTERS_A_DAY].append(load_kw)
+    return [fmean(each) if each else 0.0 for each in loads]
 
 
 def _load_chart(
@@ -200,7 +229,8 @@ def _load_chart(
     highest = max(limit_kw, *(max(values, default=0.0) for values in loads.values()))
     chart = Chart(title, axis, linear_axis(highest))
     for strategy, values in loads.items():
-        chart.steps([(float(at), value) for at, value in enumerate(values)], look=LOOKS[strategy])
+        steps = enumerate([*values, values[-1]])  # The last value lasts a quarter hour, too.
+        chart.steps([(float(at), value) for at, value in steps], look=LOOKS[strategy])
     if limit_w is not None:
         chart.rule(limit_kw, f"limit {kw_text(limit_kw * W_PER_KW)} kW")
     return chart.svg()
@@ -284,6 +314,11 @@ def _loads_kw(outcome: WayOutcome, first: int, last: int) -> list[float]:
         energy_wh * S_PER_HOUR / QUARTER_S / W_PER_KW
         for energy_wh in outcome.quarters_wh[first:last]
     ]
+
+
+def _time_text(shown_quarter: int) -> str:
+    """Return the local time of day of a `PastSite.shown_quarter`."""
+    return f"{datetime.fromtimestamp(shown_quarter * QUARTER_S, UTC):%H:%M}"
 
 
 def _day_text(site: PastSite, at: int, *, short: bool = False) -> str:

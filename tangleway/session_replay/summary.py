@@ -40,8 +40,11 @@ def summary_lines(played: PlayedPast) -> list[str]:
     heads = ("", "highest load", above, "energy missed", "energy costs")
     rows: list[tuple[str, ...]] = [heads]
     rows += [(strategy, *_strategy_cells(outcome)) for strategy, outcome in played.outcomes.items()]
+    balances = [balance_of(played, strategy).rounded for strategy in played.outcomes]
+    if played.peak_price:
+        peaks = ["peaks cost", *(f"{balance.peaks:,.0f}" for balance in balances)]
+        rows = [(*row, cell) for row, cell in zip(rows, peaks, strict=True)]
     if knows_payments(played):
-        balances = [balance_of(played, strategy).rounded for strategy in played.outcomes]
         money = [("drivers pay", "remains")]
         money += [(f"{balance.paid:,.0f}", f"{balance.remains:,.0f}") for balance in balances]
         rows = [(*row, *cells) for row, cells in zip(rows, money, strict=True)]
