@@ -43,16 +43,24 @@ def card_svg(settings: KioskSettings, *, code: str, number: str, amount: int) ->
     )
 
 
-def sticker_svg(settings: KioskSettings, *, place: str, address: str) -> str:
-    """Return the sticker for an outlet, a bay or a car park, whose page has an address."""
+def sticker_svg(settings: KioskSettings, *, place: str, address: str, barrier: str = "") -> str:
+    """Return the sticker for an outlet, a bay or a car park, whose page has an address.
+
+    Args:
+        barrier: The name of a car park's barrier, to follow `place`. Default names are translated.
+    """
     words = Wording(Locale(settings.language))
     whole = (MARGIN, STICKER_SIZE[0] - MARGIN)
+    usual_names = {"entry": words.gettext("entry"), "exit": words.gettext("exit")}
+    place = f"{place} {usual_names.get(barrier, barrier)}".strip()
+    # A bank card is typed on the provider's page, which has another address.
+    advice = words.gettext("The code must lead to this address:")
     return _svg(
         STICKER_SIZE,
         _text(words.gettext("Scan and pay"), whole, y=10, size=6, is_bold=True),
         _text(place, whole, y=21, size=9, is_bold=True),
         _qr_code(address, x=7, y=24, side=60),
-        _text(words.gettext("Pay only on a page with this address:"), whole, y=88, size=3),
+        _text(advice, whole, y=88, size=3),
         _text(settings.host, whole, y=94, size=4.5, is_bold=True),
         _text(settings.name, whole, y=101, size=3),
     )

@@ -191,3 +191,14 @@ def test_names_are_escaped_in_card_and_sticker_svgs():
     texts = [set(ET.fromstring(each).itertext()) for each in (card, sticker)]
     assert texts[0] >= {"<Mühle & Co>", "7KQM-X4PB-9TRW", "# 3f9a12c4", "Guthabenkarte"}
     assert texts[1] >= {"<mill> 2", "pay.example"}
+
+
+@pytest.mark.parametrize(
+    ("barrier", "printed"), [("entry", "Einfahrt"), ("exit", "Ausfahrt"), ("north", "north")]
+)
+def test_sticker_translates_default_barriers_and_does_not_forbid_the_banks_page(barrier, printed):
+    settings = KioskSettings(card="", sellers=("square",), address="https://pay.example")
+    sticker = {"place": "square", "address": "https://pay.example/at/square", "barrier": barrier}
+    german = sticker_svg(msgspec.structs.replace(settings, language="de"), **sticker)
+    assert f">square {printed}<" in german
+    assert "The code must lead to this address:" in sticker_svg(settings, **sticker)
