@@ -11,6 +11,7 @@ from .errors import (
     EmptyCardError as EmptyCardError,
     OfferRefusedError as OfferRefusedError,
     OverLimitError as OverLimitError,
+    PrepaymentError as PrepaymentError,
     SellerNameError as SellerNameError,
     SellerUnavailableError as SellerUnavailableError,
 )

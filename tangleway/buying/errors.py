@@ -8,7 +8,8 @@ UnavailableError (ledger_core)
 RefusedError (ledger_core)
 ├── EmptyCardError          the account is empty
 └── OfferRefusedError       the seller makes no offer for this order
-    └── OverLimitError      the seller's price is above the order's limit
+    ├── OverLimitError      the seller's price is above the order's limit
+    └── PrepaymentError     the seller's fees leave too little of that limit for energy
 ```
 """
 
@@ -45,3 +46,7 @@ class OfferRefusedError(RefusedError):
 
 class OverLimitError(OfferRefusedError):
     """The seller's price is above the order's limit."""
+
+
+class PrepaymentError(OfferRefusedError):
+    """The order's limit pays for too little energy beside the seller's fees."""

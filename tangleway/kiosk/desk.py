@@ -71,7 +71,7 @@ class CloseCard(_Request, frozen=True, kw_only=True, tag="close"):
 
 
 class JoinCards(_Request, frozen=True, kw_only=True, tag="join"):
-    """A request to move all money of a card onto another one."""
+    """A request to move all money, links and receipts of a card to another one."""
 
     card: str
     into: str
@@ -227,6 +227,7 @@ class Desk:
         elif isinstance(request, JoinCards):
             source, card = card, await cards.named(request.into)
             amount = await cards.join(source, into=card, by=by, reason=reason)
+            await self._readers.ids.move_links(source, to=card)
         return DeskAnswer(number=number_of(card), amount=amount)
 
     async def _stop_charges(self, card: str) -> None:

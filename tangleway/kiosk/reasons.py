@@ -11,6 +11,7 @@ from ledger_core import TanglewayError, UnavailableError
 from tangleway.buying import (
     OfferRefusedError,
     OverLimitError,
+    PrepaymentError,
     PurchaseProgress,
     SellerNameError,
     SellerUnavailableError,
@@ -58,8 +59,13 @@ class Reason(StrEnum):
         " card"
     )
     BLOCKED_CARD = translatable("this card is blocked: ask the staff of this site")
+    CLOSED_CARD = translatable("this card is closed: use another card")
+    JOINED_CARD = translatable(
+        "the money, links and receipts of this card have moved to another card: use that one"
+    )
     LOW_CARD = translatable("your card holds too little for this: use another card")
     CARD_USED_UP = translatable("your card holds too little to charge any more")
+    TWO_LOW_CARDS = translatable("this card holds too little to pay alone")
     KEPT_FOR_EXIT = translatable(
         "your card needs its money for the exit of the car park: use another card"
     )
@@ -71,6 +77,9 @@ class Reason(StrEnum):
     NO_CAR_OF_CARD = translatable(
         "this card pays for no car at %(seller)s now: use the card that does"
     )
+    NO_CAR_AT_OUTLET = translatable(
+        "this card pays for no car at this outlet: scan the code on your own charger"
+    )
     NO_DEBT = translatable(
         "the card on this phone owes no car park anything: use the other card itself"
     )
@@ -78,6 +87,10 @@ class Reason(StrEnum):
     LINK_NEEDS_CODE = translatable("type your prepaid card's code again, then link others")
     LINK_NEEDS_MONEY = translatable("your prepaid card is empty: link others to a new one")
     NO_LIMIT = translatable("this is no daily limit: type a number above 0")
+    UNCLEAR_LIMIT = translatable(
+        "this sum is unclear: type it without a separator for thousands, and with at most two"
+        " decimals"
+    )
 
     # Bank cards.
     BANK_OFFLINE = translatable(
@@ -259,6 +272,8 @@ def reason_of(why: TanglewayError | AnyReason, *, stopped: str = "") -> Reason |
             return Reason.SITE_OFFLINE
         case OverLimitError():
             return Reason.OVER_LIMIT
+        case PrepaymentError():
+            return Reason.LOW_CARD
         case UnavailableError():
             return Reason.NO_ANSWER
         case OfferRefusedError(why=Ending.EXIT_IS_FREE | Ending.PAYS_LATER):

@@ -37,7 +37,7 @@ async def new_card(at, facts):
 
 
 async def charge_by_id(at, readers, facts):
-    ids = readers._ids
+    ids = readers.ids
     await link(ids, readers, await new_card(at, facts))
     await readers.present(TAP)
     live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
@@ -62,7 +62,7 @@ async def quiet_day(town, facts):
 
         facts["joined"] = await at.cards.issue(500)
         empty = await at.cards.find(facts["joined"])
-        await at.cards.merge(empty, into=live.sale.payer)
+        await at.cards.join(empty, into=live.sale.payer, by="staff")
         for number in range(2):
             shown = await at.kiosk.quote("mill", "right")
             await (await at.kiosk.begin(f"refused {number}", empty, shown)).is_over.wait()

@@ -30,7 +30,7 @@ async def test_the_receipt_is_found_while_another_car_charges_there(site):
     await driver.leave()
     next_driver = await site.driver()
     await next_driver.scan()
-    assert not next_driver.phone.link("receipt")
+    assert "/sale/" not in next_driver.phone.link("receipt")  # It only offers the search.
     await next_driver.pay()
     await next_driver.plug()
     await driver.scan()

@@ -246,7 +246,7 @@ def join(
     reason: Why = "",
     by: By = "",
 ) -> None:
-    """Move all money of a card onto another one, later refunds included."""
+    """Move a card's money, links and receipts to another one, later refunds included."""
     request = JoinCards(card=name, into=into, by=_staff_name(by), reason=reason)
     answer = ask_kiosk(kiosk_settings(config), request)
     say(f"card {answer.number} holds {format_money(answer.amount)} now")

@@ -53,6 +53,15 @@ class CardState(StrEnum):
     """It never pays again. A late refund can still reach it, and is then paid out."""
 
 
+class Transfer(msgspec.Struct, frozen=True, kw_only=True):
+    """Money that a visitor has moved between two cards, so that both pay for one purchase."""
+
+    at_us: int
+    """[µs since the Unix epoch]"""
+    amount: int
+    """Negative on the card that has given it. [base units]"""
+
+
 class Card(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What is stored about a card, apart from its balance."""
 
@@ -61,6 +70,8 @@ class Card(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The price group of its owner; empty for the public price."""
     joined_to: str = ""
     """The hash of the card that got its money, and gets all money that is returned later."""
+    transfers: tuple[Transfer, ...] = ()
+    """Its latest transfers, the oldest first. Its page lists them without reading the book."""
 
 
 class Fate(StrEnum):
@@ -95,6 +106,7 @@ class BookingKind(StrEnum):
     CORRECTED = "corrected"
     """Money that cards have spent while a release without this book ran; negative for refunds."""
     JOINED = "joined"
+    """Money has moved to another card: all of it, or the share of one payment."""
     BLOCKED = "blocked"
     UNBLOCKED = "unblocked"
     CLOSED = "closed"

@@ -33,6 +33,7 @@ from tangleway.kiosk.cards.book import (
     CardState,
     Fate,
     Reservation,
+    Transfer,
     number_of,
 )
 from tangleway.kiosk.errors import NoBalanceError, ReservationDeclinedError
@@ -51,6 +52,9 @@ CODE_GROUP = 4
 
 HASH_LENGTH = 32
 """The length of a keyed hash, 128 bits. [hexadecimal digits]"""
+
+TRANSFERS_MAX = 90
+"""How many transfers a card's page can list: one for each day that it shows."""
 
 BOOKING_COUNT_NOTE = "kiosk booking count"
 """The journal entry with the number of bookings."""
@@ -110,28 +114,41 @@ class PrepaidCards:
             return 0
         return balance
 
-    async def blocked_balance(self, card: str) -> int | None:
-        """Return the money that stays on a blocked card; None for any other card. [base units]"""
-        is_blocked = (await self._card(card)).state is CardState.BLOCKED
-        return await self._balances.get(card) if is_blocked else None
+    async def details(self, card: str) -> tuple[Card, int]:
+        """Return what is stored about a card, and its money even if it cannot spend that."""
+        return await self._card(card), await self._balances.get(card) or 0
+
+    async def joined_to(self, card: str) -> set[str]:
+        """Return the cards whose money staff has moved to a card, directly or through others."""
+        joined = [key for key, each in (await self._cards.all()).items() if each.joined_to]
+        return {each for each in joined if await self._receiver(each) == card}
 
     async def group_of(self, payer: str) -> str:
         """See `GroupedPayments`."""
         return (await self._card(payer)).group
 
-    async def merge(self, card: str, *, into: str) -> int:
-        """Move a card's balance onto another card, and return the new total. [base units]
+    async def top_up(self, card: str, *, source: str, balance: int, at_most: int) -> None:
+        """Move as much from another card as a card lacks of a balance. A repetition moves nothing.
 
-        Money that is returned to the first card later also reaches the other one. A repeated call
-        has no effect.
+        Args:
+            at_most: The most that the owner has agreed to move. [base units]
 
         Raises:
             ReservationDeclinedError: One of the cards is unknown, blocked or closed.
         """
         async with self._changing() as change:
-            await self._balance_or_refuse(card)
-            balance = await self._balance_or_refuse(into)
-            return balance if card == into else await self._join(change, card, into)
+            available = await self._balance_or_refuse(source)
+            before = await self._balance_or_refuse(card)
+            moved = min(available, at_most, balance - before)
+            if moved <= 0 or source == card:
+                return
+            change.set(BALANCE_NOTE + source, available - moved)
+            change.set(BALANCE_NOTE + card, before + moved)
+            change.book(BookingKind.JOINED, source, moved, into=card, reason="shared payment")
+            for each, amount in ((source, -moved), (card, moved)):
+                stored = await self._card(each)
+                transfers = (*stored.transfers, Transfer(at_us=change.now_us, amount=amount))
+                change.set(CARD_NOTE + each, replace(stored, transfers=transfers[-TRANSFERS_MAX:]))
 
     # What sales do.
 
@@ -299,7 +316,11 @@ class PrepaidCards:
             return balance
 
     async def join(self, card: str, *, into: str, by: str, reason: str = "") -> int:
-        """Like `merge`, but the first card may be blocked or closed, for example a lost one."""
+        """Move a card's balance onto another card, and return the new total. [base units]
+
+        The first card may be blocked or closed, for example a lost one. Money that is returned to
+        it later also reaches the other one. A repeated call has no effect.
+        """
         async with self._changing() as change:
             if card == into:
                 raise InputError("both are the same card: name two different ones")

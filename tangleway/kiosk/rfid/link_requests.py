@@ -7,14 +7,24 @@ A request ends if two ids are read for it, because its visitor could not tell wh
 """
 
 from collections.abc import Collection
+from enum import Enum, auto
 
 import msgspec
 
 from ledger_core.units import US_PER_S
+from tangleway.kiosk.offers.quotes import FORM_US
 from tangleway.runtime import Clock
 
 LINK_S = 120.0
 """How long a visitor may take to show the id, and to confirm it. [real s]"""
+
+
+class LinkEnding(Enum):
+    """Why a request has ended early without a link."""
+
+    DECLINED = auto()
+    """Its visitor has said that the id is somebody else's."""
+    SEVERAL_IDS = auto()
 
 
 class LinkRequest(msgspec.Struct, kw_only=True):
@@ -34,13 +44,14 @@ class LinkRequest(msgspec.Struct, kw_only=True):
     """Whether it was read from a car, not from a card."""
     read_us: int = 0
     """When it was read; 0 before that. [µs since the Unix epoch]"""
+    ending: LinkEnding | None = None
 
     def is_open(self, now_us: int) -> bool:
-        return now_us < self.until_us
+        return self.ending is None and now_us < self.until_us
 
 
 class LinkRequests:
-    """The open requests. A prepaid card has at most one.
+    """The latest request of each prepaid card. Pages still explain one that has made no link.
 
     Args:
         clock: Real time.
@@ -51,8 +62,7 @@ class LinkRequests:
         self._by_payer: dict[str, LinkRequest] = {}
 
     def add(self, payer: str, *, seller: str, place: str, daily_limit: int) -> None:
-        now_us = self._clock.now_us()
-        self._by_payer = {key: each for key, each in self._by_payer.items() if each.is_open(now_us)}
+        self._by_payer = {key: each for key, each in self._by_payer.items() if self.latest(key)}
         self._by_payer[payer] = LinkRequest(
             payer=payer,
             seller=seller,
@@ -62,7 +72,12 @@ class LinkRequests:
         )
 
     def remove(self, payer: str) -> None:
-        del self._by_payer[payer]
+        self._by_payer.pop(payer, None)
+
+    def latest(self, payer: str) -> LinkRequest | None:
+        """Return a card's request if it is open, or has lately ended without a link."""
+        request = self._by_payer.get(payer)
+        return request if request and self._clock.now_us() < request.until_us + FORM_US else None
 
     def at(self, seller: str, places: Collection[str]) -> list[LinkRequest]:
         """Return the open requests at some outlets of a site."""
@@ -82,7 +97,7 @@ class LinkRequests:
                 each.read_us = self._clock.now_us()
                 each.until_us = self._expiry_us()
             elif each.id_hash != id_hash:
-                self.remove(each.payer)
+                each.ending = LinkEnding.SEVERAL_IDS
 
     def _expiry_us(self) -> int:
         return self._clock.now_us() + int(LINK_S * US_PER_S)

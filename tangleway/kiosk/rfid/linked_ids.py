@@ -21,7 +21,7 @@ import msgspec
 from ledger_core.units import US_PER_DAY
 from tangleway.kiosk.cards.prepaid import HASH_LENGTH
 from tangleway.kiosk.local_dates import local_date
-from tangleway.kiosk.rfid.link_requests import LinkRequest, LinkRequests
+from tangleway.kiosk.rfid.link_requests import LinkEnding, LinkRequest, LinkRequests
 from tangleway.kiosk.sales.queries import Spending
 from tangleway.runtime import Clock, Journal, JournalNotes
 from tangleway.runtime.accounts import zone_named
@@ -31,6 +31,22 @@ ID_NOTE = "kiosk id/"
 
 LINK_KEPT_US = 365 * US_PER_DAY
 """How long a link pays. Use does not renew it, because a car may have been sold. [µs]"""
+
+NAME_LENGTH_MAX = 30
+"""The longest name of a link; it fits on two lines of a small phone. [characters]"""
+
+
+class LinkDetails(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """What tells a link apart from the other links of its prepaid card."""
+
+    name: str = ""
+    """The name that the visitor has given it, if any."""
+    linked_us: int = 0
+    """When it was made; 0 if that is unknown. [µs since the Unix epoch]"""
+    outlet: str = ""
+    """Where it was made, as a `ShownPrice.outlet`."""
+    joined_payers: tuple[str, ...] = ()
+    """The prepaid cards that it has paid from before staff joined them to its present one."""
 
 
 class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
@@ -44,6 +60,11 @@ class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
     """Whether it was read from a car, not from a card; None if that is unknown."""
     until_us: dict[str, int] = {}
     """When each link ends, by prepaid card. [µs since the Unix epoch]"""
+    details: dict[str, LinkDetails] = {}
+    """More about each link, by prepaid card. Use `details_of`."""
+
+    def details_of(self, payer: str) -> LinkDetails:
+        return self.details.get(payer) or LinkDetails()
 
     def valid_payers(self, now_us: int) -> list[str]:
         """Return the payers whose links have not expired, the oldest link first."""
@@ -65,7 +86,26 @@ class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
             payers=tuple(others),
             limits={card: self.limits[card] for card in others},
             until_us={card: self.until_us[card] for card in others},
+            details={card: each for card, each in self.details.items() if card != payer},
         )
+
+    def moved(self, payer: str, *, to: str) -> Self:
+        """Return this entry with a link that another prepaid card has taken over.
+
+        If that card has a link of its own, its name and its limit stay.
+        """
+        kept = to if to in self.payers else payer
+        joined = (payer, *self.details_of(payer).joined_payers, *self.details_of(to).joined_payers)
+        details = msgspec.structs.replace(
+            self.details_of(kept), joined_payers=tuple(sorted(set(joined) - {to}))
+        )
+        return msgspec.structs.replace(
+            self,
+            payers=tuple(dict.fromkeys((*self.payers, to))),
+            limits=self.limits | {to: self.limits[kept]},
+            until_us=self.until_us | {to: max(self.until_us[payer], self.until_us[kept])},
+            details=self.details | {to: details},
+        ).without(payer)
 
 
 class LinkedIds:
@@ -82,7 +122,7 @@ class LinkedIds:
     def __init__(
         self, journal: Journal, *, clock: Clock, secret: bytes, time_zone: str = ""
     ) -> None:
-        self._zone = zone_named(time_zone)
+        self.zone = zone_named(time_zone)
         self._journal = journal
         self._notes = JournalNotes(journal, ID_NOTE, LinkedId)
         self._clock = clock
@@ -116,6 +156,7 @@ class LinkedIds:
                 payers=tuple(dict.fromkeys((*old.payers, *new.payers))),
                 limits=old.limits | new.limits,
                 until_us=old.until_us | new.until_us,
+                details=old.details | new.details,
             )
             moved = self._notes.change(id_hash, joined) | self._notes.change(as_written, None)
             await self._journal.note_all(moved)
@@ -135,28 +176,39 @@ class LinkedIds:
 
     def cancel(self, payer: str, *, seller: str, place: str) -> None:
         """End a visitor's request."""
-        if self.request_of(payer, seller=seller, place=place) is not None:
-            self.requests.remove(payer)
+        if (request := self.request_of(payer, seller=seller, place=place)) is not None:
+            request.ending = LinkEnding.DECLINED
 
-    async def link(self, payer: str, *, seller: str, place: str, read_us: int) -> bool:
+    async def link(
+        self, payer: str, *, seller: str, place: str, read_us: int, name: str = ""
+    ) -> bool:
         """Link the id that a visitor has confirmed; return False if the request has ended.
 
         Args:
             read_us: When the id was read that the visitor has confirmed. [µs since the Unix epoch]
+            name: The visitor's name for it; an id that is linked again keeps its name by default.
         """
-        request = self.request_of(payer, seller=seller, place=place)
-        if request is None or not request.read_us or request.read_us != read_us:
-            return False
-        self.requests.remove(payer)
+        async with self._one_at_a_time:  # A second tap waits until the link is saved.
+            request = self.request_of(payer, seller=seller, place=place)
+            if request is None or not request.read_us or request.read_us != read_us:
+                return False
 
-        async with self._one_at_a_time:
+            now_us = self._clock.now_us()
             linked = await self._notes.get(request.id_hash) or LinkedId(payers=())
+            details = msgspec.structs.replace(
+                linked.details_of(payer),
+                name=" ".join(name.split())[:NAME_LENGTH_MAX] or linked.details_of(payer).name,
+                linked_us=now_us,
+                outlet=f"{seller}/{place}",
+            )
             linked = msgspec.structs.replace(
-                linked.renewed(payer, self._clock.now_us()),
+                linked.renewed(payer, now_us),
                 limits=linked.limits | {payer: request.daily_limit},
                 is_car=request.is_car,
+                details=linked.details | {payer: details},
             )
             await self._notes.set(request.id_hash, linked)
+            self.requests.remove(payer)
         return True
 
     # The links of a prepaid card.
@@ -174,17 +226,22 @@ class LinkedIds:
             if linked is not None and payer in linked.payers:
                 await self._notes.set(id_hash, linked.renewed(payer, self._clock.now_us()))
 
-    async def unlink(self, payer: str, *, only: str = "") -> None:
-        """Unlink the ids of a prepaid card; their links to other cards stay.
+    async def unlink(self, payer: str, *, only: str) -> None:
+        """Unlink an id from a prepaid card; its links to other cards stay.
 
         Args:
-            only: The hash of the one id to unlink; empty for all.
+            only: The id's hash.
         """
         async with self._one_at_a_time:
+            if (linked := await self._notes.get(only)) is not None:
+                rest = linked.without(payer)
+                await self._notes.set(only, rest if rest.payers else None)
+
+    async def move_links(self, payer: str, *, to: str) -> None:
+        """Let the ids of a prepaid card pay from another one."""
+        async with self._one_at_a_time:
             for id_hash, linked in (await self.links_of(payer)).items():
-                if only in {"", id_hash}:
-                    rest = linked.without(payer)
-                    await self._notes.set(id_hash, rest if rest.payers else None)
+                await self._notes.set(id_hash, linked.moved(payer, to=to))
 
     async def free(self, name: str) -> bool:
         """Unlink an id from all prepaid cards; return whether it was linked.
@@ -209,7 +266,7 @@ class LinkedIds:
         if any(on_account.values()) or (linked := await self._notes.get(id_hash)) is None:
             return on_account
         return {
-            payer: max(0, linked.limits[payer] - sum(self._spent(id_hash, payer).values()))
+            payer: max(0, linked.limits[payer] - sum(self._spent(id_hash, linked, payer).values()))
             for payer in linked.valid_payers(self._clock.now_us())
         }
 
@@ -227,13 +284,18 @@ class LinkedIds:
         id_hash = self.hash_of(token)
         payer, _ = await self.payer_of(token)
         linked = await self._notes.get(id_hash)
-        return {} if linked is None else self._spent(id_hash, payer)
+        return {} if linked is None else self._spent(id_hash, linked, payer)
 
-    def _spent(self, id_hash: str, payer: str) -> dict[str, int]:
-        sales = self._spending_of(id_hash, payer)
+    def spending(self, id_hash: str, linked: LinkedId, payer: str) -> list[Spending]:
+        """Return what a link has spent, also from cards that were joined to its present one."""
+        cards = (payer, *linked.details_of(payer).joined_payers)
+        return [sale for card in cards for sale in self._spending_of(id_hash, card)]
+
+    def _spent(self, id_hash: str, linked: LinkedId, payer: str) -> dict[str, int]:
+        sales = self.spending(id_hash, linked, payer)
         return {each.number: each.amount for each in sales if self.days_ago(each) == 0}
 
     def days_ago(self, sale: Spending) -> int:
         """Return how many local midnights have passed since a sale began."""
-        zone = self._zone or sale.zone
+        zone = self.zone or sale.zone
         return (local_date(self._clock.now_us(), zone) - local_date(sale.began_us, zone)).days

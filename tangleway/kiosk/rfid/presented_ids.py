@@ -140,4 +140,5 @@ async def _price_at(kiosk: Kiosk, presented: PresentedId, place: str) -> ShownPr
         plugged_us=presented.cable_us(place),
         by_cable=True,
         is_binding=False,
+        time_zone=await kiosk.time_zone_of(presented.seller),  # The daily limit follows its day.
     )

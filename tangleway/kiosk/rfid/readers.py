@@ -14,6 +14,7 @@ from ledger_core import RefusedError, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
+from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.rfid.link_requests import LINK_S, LinkRequest
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.rfid.presented_ids import (
@@ -60,7 +61,7 @@ class CardReaders:
 
     def __init__(self, kiosk: Kiosk, ids: LinkedIds) -> None:
         self._kiosk = kiosk
-        self._ids = ids
+        self.ids = ids
         ids.count_sales(kiosk.sales.spending_of)
         self._one_purchase_at_a_time = asyncio.Lock()  # So copies of an id share its limit.
         self._readings: dict[str, _Reading] = {}  # The recent ones, by id hash.
@@ -78,15 +79,15 @@ class CardReaders:
             raise RefusedError(f"the kiosk does not sell for {presented.seller!r}")
 
         presented = presented.on_kiosk_clock(self._kiosk.now_us())
-        id_hash = await self._ids.find(presented.token)
+        id_hash = await self.ids.find(presented.token)
         self._record_reading(presented, id_hash)
         await self._record_visitor(presented, id_hash)
         requests = self._link_requests(presented)
-        self._ids.requests.record_id(requests, id_hash, is_car=presented.is_car)
+        self.ids.requests.record_id(requests, id_hash, is_car=presented.is_car)
         try:
             return await self._start_or_stop(presented, id_hash)
         except RefusedError:
-            payers = set(await self._ids.allowances(id_hash))
+            payers = set(await self.ids.allowances(id_hash))
             if not requests or payers - {each.payer for each in requests}:
                 raise  # Somebody may have wanted a charge.
             return IdEffect.NOTED
@@ -108,7 +109,7 @@ class CardReaders:
             raise RefusedError("no card was read there within a minute: hold it up, and try again")
         if len(id_hashes) > 1:
             raise RefusedError("several cards were read there: wait a minute, and hold up only one")
-        if not await self._ids.free(id_hashes[0]):
+        if not await self.ids.free(id_hashes[0]):
             raise RefusedError("the card that was read there is linked to no prepaid card")
 
     def _record_reading(self, presented: PresentedId, id_hash: str) -> None:
@@ -120,7 +121,7 @@ class CardReaders:
 
     async def _record_visitor(self, presented: PresentedId, id_hash: str) -> None:
         """Tell the charges at a station who is there, unless the id is for another cable."""
-        payers = await self._ids.allowances(id_hash)
+        payers = await self.ids.allowances(id_hash)
         # After a reboot, a station may start with the earlier badge for whichever car is there.
         may_be_repeated = presented.has_started and not presented.is_car
         for place in presented.station:
@@ -136,10 +137,10 @@ class CardReaders:
         if self._kiosk.now_us() >= presented.read_us + LINK_S * US_PER_S:  # They asked later.
             return []
         # All outlets of a station share its card reader.
-        return self._ids.requests.at(presented.seller, {*presented.outlets, *presented.station})
+        return self.ids.requests.at(presented.seller, {*presented.outlets, *presented.station})
 
     async def _start_or_stop(self, presented: PresentedId, id_hash: str) -> IdEffect:
-        allowances = await self._ids.allowances(id_hash)
+        allowances = await self.ids.allowances(id_hash)
         running = self._kiosk.sales.running_for(id_hash)
         untapped = self._kiosk.sales.at_own_outlets(allowances)
         here = [each for each in (*running, *untapped) if _has_its_cable(each.sale, presented)]
@@ -155,7 +156,7 @@ class CardReaders:
             is_own_start = presented.has_started and live.sale.quote.place in presented.outlets
             return IdEffect.PAYS if is_own_start else IdEffect.IS_IN_USE
 
-        if not allowances and await self._ids.expired_link(id_hash) is not None:
+        if not allowances and await self.ids.expired_link(id_hash) is not None:
             raise RefusedError("this id's link has expired: renew it on the prepaid card's page")
         if not allowances:
             raise RefusedError(
@@ -167,6 +168,8 @@ class CardReaders:
         elif not running:  # Otherwise its money is reserved, and may be back in a moment.
             payer, _ = await self._payer_with_most(id_hash)
             if await self._kiosk.balance_of(payer) == 0:
+                if self._kiosk.sales.reserved_by(payer):
+                    raise RefusedError(Reason.MONEY_RESERVED)
                 raise RefusedError("this id's prepaid card is empty")
         return IdEffect.PAYS
 
@@ -201,7 +204,7 @@ class CardReaders:
 
     async def _payer_with_most(self, id_hash: str) -> tuple[str, int]:
         """Return the oldest of the links that can pay most, with its limit for one purchase."""
-        allowances = await self._ids.allowances(id_hash)
+        allowances = await self.ids.allowances(id_hash)
         limits = {payer: min(self._kiosk.up_to, left) for payer, left in allowances.items() if left}
         if not limits:
             raise RefusedError("this id has reached its daily limit")

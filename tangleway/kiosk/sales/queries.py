@@ -34,8 +34,23 @@ that is already plugged in. This is less than a site waits for a cable. [simulat
 PLUG_IN_FIRST_US = 10 * S_PER_MINUTE * US_PER_S
 """How long such a purchase counts. [simulated µs]"""
 
-PURCHASES_SHOWN = 10
-"""The number of a visitor's purchases that pages list."""
+
+class ListedPurchase(NamedTuple):
+    """A charge, a toll or a whole stay, as a list shows it. Sums are in base units."""
+
+    first: VisitorSale
+    """The sale that has begun it."""
+    paid: int
+    """What all its sales have cost, before refunds."""
+    refunded: int
+    paid_by_others: int
+    """The share of `paid` that other payers than the listed ones have paid."""
+    running: str
+    """The number of the sale whose page shows it until it is over; empty after that."""
+    receipt: str
+    """The number of the sale that has its receipt; empty if nothing is paid yet."""
+    credit_note: str
+    """The number of the sale that has its credit notes; empty without a refund."""
 
 
 class Spending(NamedTuple):
@@ -80,28 +95,31 @@ class SaleQueries:
         ]
         yield from reversed(list(self._ended.values()))
 
-    def last_purchases(
+    def purchases(
         self, payers: Collection[str], *, numbers: Collection[str] = ()
-    ) -> list[VisitorSale]:
-        """Return the latest running or paid sales of some payers, or with some numbers.
+    ) -> list[ListedPurchase]:
+        """Return the running or paid purchases of some payers, or with some sales' numbers.
 
-        A stay has one receipt, so only its latest sale is listed, with the sum of all.
+        The latest comes first. A stay has one receipt, so it is listed once, whoever has paid.
         """
         if not (payers or numbers):
             return []
-        own = (
-            sale
+        own = {
+            sale.number: sale
             for sale in self.latest_first()
-            if (sale.payer in payers or sale.number in numbers)
-            and (sale.paid or sale.stage is not SaleStage.ENDED)
-        )
-        visits: dict[str, VisitorSale] = {}
-        for sale in own:
-            if len(visits) == PURCHASES_SHOWN:
-                break
-            paid = sale.paid + sum(each.paid for each in self.paid_before(sale))
-            visits.setdefault(sale.visit, replace(sale, paid=paid))
-        return list(visits.values())
+            if sale.payer in payers or sale.number in numbers
+        }
+        visits: dict[str, list[VisitorSale]] = {
+            sale.visit: []
+            for sale in own.values()
+            if sale.paid or _is_open(sale) or (sale.time_s and sale.quote.service is Service.PARK)
+        }
+        for sale in self.latest_first():
+            if sale.visit in visits:
+                visits[sale.visit].append(sale)
+        found = (_purchase(parts, own) for parts in visits.values())
+        listed = (each for each in found if each.paid or each.running)
+        return sorted(listed, key=lambda each: (not each.running, -each.first.began_us))
 
     def of_visit(self, sale: VisitorSale) -> list[VisitorSale]:
         """Return a sale together with the others of its stay, the oldest first."""
@@ -114,20 +132,14 @@ class SaleQueries:
         others = (each for each in self.of_visit(sale) if each.number != sale.number)
         return [each for each in others if each.paid and each.stage is SaleStage.ENDED]
 
-    def paid_before(self, sale: VisitorSale) -> list[VisitorSale]:
-        """Return the sales that have paid for the same stay before a sale, the oldest first."""
-        if not sale.quote.stay:
-            return []
-        return [
-            each
-            for each in self._ended.values()
-            if each.paid and each.began_us < sale.began_us and each.visit == sale.visit
-        ]
-
     def reserved_by(self, payer: str) -> int:
         """Return the money that a payer's running sales have reserved. [base units]"""
-        sales = (live.sale for live in self._live.values() if live.sale.payer == payer)
-        return sum(sale.reserved or 0 for sale in sales if sale.stage is not SaleStage.ENDED)
+        return sum(live.sale.reserved or 0 for live in self.running_of({payer}))
+
+    def running_of(self, payers: Collection[str]) -> list[LiveSale]:
+        """Return the sales of some payers that have not ended."""
+        own = (live for live in self._live.values() if live.sale.payer in payers)
+        return [live for live in own if live.sale.stage is not SaleStage.ENDED]
 
     def running_by_member(self) -> dict[str, list[LiveSale]]:
         """Return the sales on account that have not ended, by payer."""
@@ -333,6 +345,26 @@ class SaleQueries:
         if live.is_stuck(self._clock.now_us()) and live.progress is not None:
             return live.progress.cost
         return sale.quote.at_most
+
+
+def _is_open(sale: VisitorSale) -> bool:
+    return sale.is_inside or sale.stage is not SaleStage.ENDED
+
+
+def _purchase(parts: list[VisitorSale], own: Collection[str]) -> ListedPurchase:
+    """Sum up the sales of one visit, of which those with the numbers `own` are the visitor's."""
+    parts = sorted(parts, key=lambda each: each.began_us)
+    ended = [each for each in parts if each.stage is SaleStage.ENDED]
+    running = sorted(filter(_is_open, parts), key=lambda each: each.number in own)
+    return ListedPurchase(
+        first=parts[0],
+        paid=sum(each.paid for each in ended),
+        refunded=sum(each.refunded for each in ended),
+        paid_by_others=sum(each.paid for each in ended if each.number not in own),
+        running=running[-1].number if running else "",
+        receipt=next((each.number for each in reversed(ended) if each.paid), ""),
+        credit_note=next((each.number for each in reversed(ended) if each.refunded), ""),
+    )
 
 
 def _sum_by_stay(sales: Iterable[VisitorSale], amount_of: Callable[[VisitorSale], int]) -> int:

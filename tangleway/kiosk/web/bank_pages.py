@@ -17,7 +17,7 @@ from urllib.parse import quote as url_quote
 from aiohttp import web
 
 from ledger_core import UnavailableError
-from ledger_core.units import S_PER_MINUTE, US_PER_S
+from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.kiosk.bank.provider import PAID_PAGE, PageOrder
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.sales import BankSales
@@ -25,7 +25,7 @@ from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import FORM_US, ShownPrice
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.sales.saved_sales import VisitorSale
+from tangleway.kiosk.sales.saved_sales import SaleStage, VisitorSale
 from tangleway.kiosk.web.forms import OldFormError
 from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
 from tangleway.kiosk.web.phones import Phones
@@ -37,7 +37,10 @@ RETURN_US = 10 * S_PER_MINUTE * US_PER_S
 takes a tap: the address could also come from a false code. [µs]"""
 
 DIGITS = 4
-"""How many of a bank card's last digits find its running charge."""
+"""How many of a bank card's last digits find its charge."""
+
+DIGITS_KEPT_US = US_PER_DAY
+"""How long after its end they find it, for its receipt. [µs]"""
 
 WRONG_DIGITS_MAX = 5
 """How often wrong digits may be typed for one charge, since there are only 10,000 to guess."""
@@ -74,7 +77,7 @@ class BankPages:
         self._layout = layout
         self._phones = phones
         self._origin = origin
-        self._wrong_digits: dict[str, int] = {}  # by the number of a running sale
+        self._wrong_digits: dict[str, int] = {}  # by the number of a sale
 
     def routes(self) -> list[web.RouteDef]:
         return [
@@ -129,7 +132,7 @@ class BankPages:
     async def lead_to_stay(
         self, request: web.Request, code: str, seller: str
     ) -> web.HTTPSeeOther | None:
-        """Return the redirect to the stay of an exit code; None if no such car can be inside.
+        """Return the redirect to the stay of an exit code; None if there is no such stay.
 
         Args:
             seller: The car park whose code the phone has scanned, if any.
@@ -137,9 +140,10 @@ class BankPages:
         if (payer := self._sales.payer_with(code)) is None:
             return None
         sale = await self._kiosk.parked_by(payer) or await self._kiosk.just_left(payer, seller)
-        if sale is None:
+        numbers = [each.receipt for each in self._kiosk.sales.purchases({payer}) if each.receipt]
+        if sale is None and not numbers:
             return None
-        response = web.HTTPSeeOther(f"/sale/{sale.number}")
+        response = web.HTTPSeeOther(f"/sale/{numbers[0] if sale is None else sale.number}")
         self._phones.keep_bank_payer(request, response, payer)
         return response
 
@@ -155,19 +159,26 @@ class BankPages:
         wrong = self._wrong_digits
         if len(digits) != DIGITS or not digits.isdecimal():
             return None
-        for number in [each for each in wrong if self._kiosk.live(each) is None]:
+        since_us = self._kiosk.now_us() - DIGITS_KEPT_US
+        sales = {
+            sale.number: sale
+            for sale in self._kiosk.sales.latest_first()
+            if sale.is_by_bank and (sale.stage is not SaleStage.ENDED or sale.ended_us > since_us)
+        }
+        for number in wrong.keys() - sales.keys():
             del wrong[number]
 
-        for sale in self._kiosk.sales_at(seller, outlet):
+        here = [each for each in sales.values() if each.outlet == f"{seller}/{outlet}"]
+        for sale in here:
             payment = await self._sales.payment(sale.number, is_awaited=False)
-            if payment is None or wrong.get(sale.number, 0) >= WRONG_DIGITS_MAX:
-                continue
-            if payment.card.endswith(digits):
+            card = sale.bank_card if payment is None else payment.card
+            if card.endswith(digits) and wrong.get(sale.number, 0) < WRONG_DIGITS_MAX:
                 response = web.HTTPSeeOther(f"/sale/{sale.number}")
                 self._phones.keep_bank_payer(request, response, sale.payer)
                 return response
+        for sale in here:
             wrong[sale.number] = wrong.get(sale.number, 0) + 1
-        raise ReservationDeclinedError(Reason.NO_CAR_OF_CARD)
+        raise ReservationDeclinedError(Reason.NO_CAR_AT_OUTLET)
 
     def _page_order(
         self, request: web.Request, quote: ShownPrice, *, number: str, payer: str

@@ -1,4 +1,4 @@
-"""The pages of a prepaid card: scan it, see its balance, store it on a phone, and forget it.
+"""The pages of a prepaid card: scan it, see its account, store it on a phone, and forget it.
 
 See `pages.py` for the words *sealed*, *phone* and *false code*.
 """
@@ -12,21 +12,28 @@ from aiohttp import web
 from ledger_core import (
     TanglewayError,
 )
-from ledger_core.units import S_PER_MINUTE, US_PER_S
+from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.cards.status import CardStatus, summary_of
 from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.sales.saved_sales import VisitorSale
+from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, VisitorSale
 from tangleway.kiosk.web.bank_pages import BankPages
+from tangleway.kiosk.web.card_payments import CardPayments
 from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import PageLayout
 from tangleway.kiosk.web.link_pages import LinkPages
 from tangleway.kiosk.web.phones import Phones, phone_of
 from tangleway.kiosk.web.price_forms import due_of
+from tangleway.negotiation import Service
 
 SCANNED_US = 5 * S_PER_MINUTE * US_PER_S
-"""How long the address of a scanned card's page is valid. [µs]"""
+"""How long the address of a scanned card's page is valid, unless the phone stores that card: the
+address stays in the history of a phone that may be borrowed. [µs]"""
+
+OTHER_CARD = "other"
+"""A word in a page's address, if the visitor wants to type another card than the stored one."""
 
 
 class ScannedCard(msgspec.Struct, frozen=True):
@@ -56,6 +63,7 @@ class CardPages:
         phones: Phones,
         seal: Seal,
         links: LinkPages,
+        payments: CardPayments,
         bank: BankPages | None,
     ) -> None:
         self._kiosk = kiosk
@@ -64,6 +72,7 @@ class CardPages:
         self._phones = phones
         self._seal = seal
         self._links = links
+        self._payments = payments
         self._bank = bank
 
     def routes(self) -> list[web.RouteDef]:
@@ -71,6 +80,7 @@ class CardPages:
             web.get("/card/{code}", self._redirect_scanned_card),
             web.get("/card", self._show_card),
             web.post("/card", self._store_card),
+            web.post("/card/find", self._find_purchases),
             web.post("/forget", self._forget_card),
         ]
 
@@ -81,33 +91,92 @@ class CardPages:
             card = await self.card_by_code(code)
         except ReservationDeclinedError as error:
             return self._layout.render(request, "refused", seller="", cause=error, typed=code)
-        scanned = ScannedCard(card=card, until_us=self._kiosk.now_us() + SCANNED_US)
-        raise web.HTTPSeeOther(f"/card?seal={self._seal.close(scanned, phone_of(request))}")
+        raise self._redirect_to_card(request, card)
 
     async def _show_card(self, request: web.Request) -> web.Response:
-        """Show a card's balance, and offer to use the card on this phone."""
+        """Show the account of the card that was just scanned, or of the one on this phone."""
         seal = request.query.get("seal", "")
-        unpaid = await self.unpaid_stay(request)
-        card = self._scanned_card(seal, phone_of(request))
-        way_out = None
-        if unpaid is not None and unpaid.payer != card:
-            with suppress(TanglewayError):  # Without a price, nobody is asked to pay.
-                way_out = await self._kiosk.way_out(unpaid)
+        try:
+            card = self._scanned_card(seal, phone_of(request)) if seal else None
+        except OldFormError:
+            if not self._is_stored_card(request, seal):
+                return self._search_page(request, request.query, notice=Reason.OLD_SCAN)
+            card = None
+            seal = ""
+        if card is None and OTHER_CARD not in request.query:
+            card = self.stored_card(request)
+        if card is None:
+            return self._search_page(request, request.query)
+
+        joined = frozenset(await self._cards.joined_to(card))
+        summary = await summary_of(card, self._cards, self._kiosk, joined=joined)
+        payers = set() if summary.status is CardStatus.JOINED else {card, *joined}
+        stored, _ = await self._cards.details(card)
+        since_us = self._kiosk.now_us() - SALES_KEPT_US
         return self._layout.render(
             request,
             "card",
+            refresh_s=0,
+            state=summary.status,
             seal=seal,
-            balance=await self._cards.balance(card) or 0,
-            blocked_balance=await self._cards.blocked_balance(card),
-            blocked_reason=Reason.BLOCKED_CARD,
-            reserved=self._kiosk.sales.reserved_by(card),
+            card=summary,
+            knows_card=not seal,
             parked=await self._kiosk.parked_by(card),
             links=await self._links.links_of(request, card),
-            purchases=self._kiosk.sales.last_purchases({card}),
-            unpaid=unpaid,
-            due=0 if way_out is None else due_of(way_out),
-            other_balance=0 if unpaid is None else await self._cards.balance(unpaid.payer) or 0,
+            purchases=self._kiosk.sales.purchases(payers),
+            transfers=[each for each in reversed(stored.transfers) if each.at_us > since_us],
+            days=SALES_KEPT_US // US_PER_DAY,
+            account_address="",
+            **await self._debt_of_other_card(request, card),
         )
+
+    def _is_stored_card(self, request: web.Request, seal: str) -> bool:
+        with suppress(OldFormError):
+            scanned = self._seal.open(seal, phone_of(request), ScannedCard)
+            return scanned.card == self.stored_card(request)
+        return False
+
+    async def _debt_of_other_card(self, request: web.Request, card: str) -> dict[str, object]:
+        """Return what the phone's card owes at an exit, and how much a scanned card could add."""
+        unpaid = await self.unpaid_stay(request)
+        if unpaid is not None and unpaid.payer != card:
+            with suppress(TanglewayError):  # Without a price, nobody is asked to pay.
+                if (way_out := await self._kiosk.way_out(unpaid)) is not None:
+                    top_up = await self._payments.question(
+                        request, unpaid.payer, source=card, quote=way_out
+                    )
+                    return {"unpaid": unpaid, "due": due_of(way_out), "top_up": top_up}
+        return {"due": 0}
+
+    def _search_page(
+        self, request: web.Request, fields: Mapping[str, object], **refused: object
+    ) -> web.Response:
+        """Return the page that asks for a card, with all that this phone has bought."""
+        return self._layout.render(
+            request,
+            "card_search",
+            refresh_s=0,
+            seller=str(fields.get("seller", "")),
+            outlet=str(fields.get("outlet", "")),
+            purchases=self._phones.purchases(request),
+            account_address="",
+            **refused,
+        )
+
+    async def _find_purchases(self, request: web.Request) -> web.Response:
+        """Lead to the account of a typed card, or to what a bank card has paid."""
+        fields = await request.post()
+        code = str(fields.get("code", ""))
+        try:
+            await self.follow_exit_code(request)
+            card = await self.card_by_code(code)
+        except ReservationDeclinedError as error:
+            return self._search_page(request, fields, notice=error, typed=code)
+        raise self._redirect_to_card(request, card)
+
+    def _redirect_to_card(self, request: web.Request, card: str) -> web.HTTPSeeOther:
+        scanned = ScannedCard(card=card, until_us=self._kiosk.now_us() + SCANNED_US)
+        return web.HTTPSeeOther(f"/card?seal={self._seal.close(scanned, phone_of(request))}")
 
     async def _store_card(self, request: web.Request) -> web.Response:
         """Store a prepaid card on a phone. If its car is parked or charges, show that sale."""
@@ -129,19 +198,23 @@ class CardPages:
         card = await self.submitted_card(fields, phone)
         is_remembered = "remember" in fields
         seller = str(fields.get("seller", ""))
-        at_outlet = self._kiosk.sales_at(seller, str(fields.get("outlet", "")))
-        own_charges = [each for each in at_outlet if each.payer == card]
-        own_sales = own_charges or await self._kiosk.stays_of(card, seller)
-        if not own_sales and (just_left := await self._kiosk.just_left(card, seller)):
-            own_sales = [just_left]
+        own_sales = await self._sales_of(card, seller, outlet=str(fields.get("outlet", "")))
 
         if own_sales and (seller or len(own_sales) == 1):
-            number = own_sales[0].number
-            response = web.HTTPSeeOther(f"/sale/{number}")
-            self._phones.keep_card(response, phone, card, visit=number, is_remembered=is_remembered)
+            sale = own_sales[0]
+            response = web.HTTPSeeOther(f"/sale/{sale.number}")
+            # A remembered card would not see a sale of a card that was joined to it.
+            is_remembered = is_remembered and sale.payer == card
+            self._phones.keep_card(
+                response, phone, card, visit=sale.number, is_remembered=is_remembered
+            )
+            self._phones.keep_purchase(request, response, sale.number)
             raise response
         if seller:
             raise ReservationDeclinedError(Reason.NO_CAR_OF_CARD)
+        summary = await summary_of(card, self._cards, self._kiosk)
+        if summary.refusal is not None and not (summary.is_active or own_sales):
+            raise ReservationDeclinedError(summary.refusal)
 
         words = self._layout.wording(request)
         if own_sales:
@@ -153,6 +226,21 @@ class CardPages:
         page = self._layout.message(request, text)
         self._phones.keep_card(page, phone, card, is_remembered=is_remembered)
         return page
+
+    async def _sales_of(self, card: str, seller: str, *, outlet: str) -> list[VisitorSale]:
+        """Return the sales that a card's owner may look for at a place, the likeliest first."""
+        payers = [card, *await self._cards.joined_to(card)]
+        charges = [
+            live.sale
+            for live in self._kiosk.sales.running_of(payers)
+            if (live.sale.quote.seller, live.sale.quote.service) == (seller, Service.CHARGE)
+        ]
+        if charges:
+            return sorted(charges, key=lambda sale: sale.quote.place != outlet)
+        stays = [sale for each in payers for sale in await self._kiosk.stays_of(each, seller)]
+        if not stays and (just_left := await self._kiosk.just_left(card, seller)):
+            return [just_left]
+        return stays
 
     async def _forget_card(self, request: web.Request) -> web.Response:
         """Delete a visitor's card from a phone."""
@@ -195,11 +283,9 @@ class CardPages:
         return scanned.card
 
     async def spendable(self, card: str) -> int | None:
-        """Return a card's balance in whole cents; None if it is unknown or blocked."""
-        if await self._cards.blocked_balance(card):
-            return None
-        balance = await self._cards.balance(card)
-        return balance and self._kiosk.currency.round_down(balance)
+        """Return a card's balance in whole cents; None if it is blocked."""
+        summary = await summary_of(card, self._cards, self._kiosk)
+        return None if summary.status is CardStatus.BLOCKED else summary.balance
 
     def reserved_on_card(self, request: web.Request) -> int:
         """Return what running sales have reserved on the card that a phone knows. [base units]"""

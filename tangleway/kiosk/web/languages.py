@@ -131,8 +131,7 @@ class Wording:
     def reason(self, cause: TanglewayError | str, *, stopped: str = "", seller: str = "") -> Markup:
         """Return why something was refused or has ended, as a part of a sentence.
 
-        An unknown sentence is replaced by a general one. Only the English page shows it as it is,
-        unless it names tokens.
+        An unknown sentence is replaced by a general one: it may be meant for a car's agent.
 
         Args:
             cause: An error, or the reason why a sale has ended.
@@ -140,9 +139,6 @@ class Wording:
             seller: The site's name, for reasons that contain it.
         """
         code = reason_of(cause, stopped=stopped)
-        sentence = str(cause).removesuffix(".")
-        if code is None and self.language == ENGLISH and not re.search("token|base unit", sentence):
-            return escape(sentence)
         general = Reason.ENDED if isinstance(cause, str) else Reason.REFUSED
         return self.gettext(REWORDED.get(code or general, code or general), seller=seller)
 

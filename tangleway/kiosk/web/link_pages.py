@@ -4,29 +4,40 @@ An *id* names an RFID card, or a car that identifies itself. A *sealed* value is
 browser cannot change.
 """
 
+import re
 from collections import Counter
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import NamedTuple
+from urllib.parse import urlencode
 
 import msgspec
 from aiohttp import web
+from msgspec.structs import replace
 
-from ledger_core import InputError
+from ledger_core import Currency, InputError
 from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.cards.status import CardStatus, summary_of
 from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import FORM_US, ShownPrice
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.rfid.linked_ids import LinkedId, LinkedIds
+from tangleway.kiosk.rfid.linked_ids import NAME_LENGTH_MAX, LinkDetails, LinkedId, LinkedIds
 from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US
 from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import PageLayout, page_address
+from tangleway.kiosk.web.link_states import LinkListState, LinkState, link_state
 from tangleway.kiosk.web.phones import Phones, phone_of
 
 REQUEST_REFRESH_S = 2
 """The interval at which a page reloads itself while its visitor shows the id. [s]"""
+
+CODE_DIGITS = 4
+"""How much of an id's hash a page shows. It reveals nothing of the id. [hexadecimal digits]"""
+
+_THOUSANDS = re.compile(r"(?<![\d.,])[1-9]\d{0,2}(?:[.,' ]\d{3})+(?!\d)")
+"""A number like `1,000`, which is a thousand in some languages, and one in others."""
 
 
 class LinkForm(msgspec.Struct, frozen=True):
@@ -36,11 +47,11 @@ class LinkForm(msgspec.Struct, frozen=True):
     """When the id was read. [µs since the Unix epoch]"""
 
 
-class ChangeLinkForm(msgspec.Struct, frozen=True):
-    """The content of the buttons that renew or remove a link."""
+class ChangeLinksForm(msgspec.Struct, frozen=True):
+    """The content of the buttons that renew or remove links; they need no card on the phone."""
 
     card: str
-    id_hash: str
+    id_hashes: tuple[str, ...]
     until_us: int
     """When the buttons expire. [µs since the Unix epoch]"""
 
@@ -48,6 +59,8 @@ class ChangeLinkForm(msgspec.Struct, frozen=True):
 class ShownLink(NamedTuple):
     """A link, as its payer sees it. Amounts are base units."""
 
+    id_hash: str
+    details: LinkDetails
     is_car: bool | None
     daily_limit: int
     spent_today: int
@@ -58,7 +71,16 @@ class ShownLink(NamedTuple):
     has_expired: bool
     has_other_payers: bool
     seal: str
-    """A sealed `ChangeLinkForm`."""
+    """A sealed `ChangeLinksForm` for this link."""
+    seal_of_all: str = ""
+    """The same for all links of its prepaid card."""
+    refusal: Reason | None = None
+    """Why its prepaid card pays nothing, if so."""
+
+    @property
+    def code(self) -> str:
+        """What tells it apart from other links, even if it has no name."""
+        return self.id_hash[:CODE_DIGITS].upper()
 
 
 class LinkPages:
@@ -92,7 +114,8 @@ class LinkPages:
         return [
             web.get("/at/{seller}/{place}/link", self._show_request),
             web.post("/at/{seller}/{place}/confirm", self._confirm),
-            web.post("/links", self._change_link),
+            web.get("/links", self._show_links),
+            web.post("/links", self._change_links),
         ]
 
     async def begin_request(self, request: web.Request, shown: ShownPrice) -> None:
@@ -103,37 +126,49 @@ class LinkPages:
         """
         if not (card := self._card_on(request)):
             raise ReservationDeclinedError(Reason.LINK_NEEDS_CODE)
-        if not await self._cards.balance(card):
-            is_reserved = self._kiosk.sales.reserved_by(card) > 0
-            reason = Reason.MONEY_RESERVED if is_reserved else Reason.LINK_NEEDS_MONEY
-            raise ReservationDeclinedError(reason)
+        summary = await summary_of(card, self._cards, self._kiosk)
+        if summary.status is CardStatus.EMPTY:
+            raise ReservationDeclinedError(Reason.LINK_NEEDS_MONEY)
+        if summary.refusal is not None:
+            raise ReservationDeclinedError(summary.refusal)
 
-        limit = 0
         typed = str((await request.post()).get("limit", ""))
-        with suppress(InputError):  # Phones offer a comma in many languages.
-            limit = self._kiosk.currency.parse(typed.replace(",", "."))
-        if not limit:
-            raise ReservationDeclinedError(Reason.NO_LIMIT)
+        limit = parse_limit(typed, self._kiosk.currency)
         self._ids.request_link(card, seller=shown.seller, place=shown.place, daily_limit=limit)
 
     async def _show_request(self, request: web.Request) -> web.Response:
-        """Ask for the id, or ask whether it is the visitor's."""
-        outlet = _outlet_of(request)
+        """Ask for the id, ask whether it is the visitor's, or say what has come of it."""
         now_us = self._kiosk.now_us()
-        link = self._ids.request_of(self._card_on(request), **outlet)
-        if link is None:
-            return self._layout.render(request, "link", link=None, address=page_address(request))
+        state = LinkState.UNKNOWN_CARD
+        linked = ""
+        asked = None
+        links = []
+        if card := self._card_on(request):
+            links = await self.links_of(request, card)
+            asked = self._ids.requests.latest(card)
+            details = {each.id_hash: each.details for each in links}
+            outlet = "/".join(_outlet_of(request).values())
+            state, linked = link_state(asked, details, outlet=outlet, now_us=now_us)
 
+        values: dict[str, object] = {}
+        is_open = state in {LinkState.WAITING, LinkState.ASKING}
+        if asked is not None and is_open:
+            values = {
+                "asked": asked,
+                "left_s": (asked.until_us - now_us) // US_PER_S,
+                "read_s": (now_us - asked.read_us) // US_PER_S,
+                "seal": self._seal.close(LinkForm(asked.read_us), phone_of(request)),
+                "name_length_max": NAME_LENGTH_MAX,
+            }
         return self._layout.render(
             request,
             "link",
-            refresh_s=REQUEST_REFRESH_S,
-            left_s=(link.until_us - now_us) // US_PER_S,
-            read_s=(now_us - link.read_us) // US_PER_S,
-            seal=self._seal.close(LinkForm(link.read_us), phone_of(request)),
-            link=link,
-            place=link.place,
+            state=state,
+            # A reload would delete the name that the visitor types.
+            refresh_s=REQUEST_REFRESH_S if state is LinkState.WAITING else 0,
+            links=[] if is_open else [each for each in links if linked in {"", each.id_hash}],
             address=page_address(request),
+            **values,
         )
 
     async def _confirm(self, request: web.Request) -> web.Response:
@@ -142,35 +177,32 @@ class LinkPages:
         outlet = _outlet_of(request)
         card = self._card_on(request)
         form = self._seal.open(str(fields.get("seal", "")), phone_of(request), LinkForm)
-        link = self._ids.request_of(card, **outlet)
-        if fields.get("do") != "mine":
+        if fields.get("do") == "mine":
+            name = str(fields.get("name", ""))
+            await self._ids.link(card, **outlet, read_us=form.read_us, name=name)
+        elif (asked := self._ids.request_of(card, **outlet)) and asked.read_us == form.read_us:
             self._ids.cancel(card, **outlet)
-        elif link is not None and await self._ids.link(card, **outlet, read_us=form.read_us):
-            text = self._linked_text(request, is_car=link.is_car)
-            back = page_address(request)
-            return self._layout.render(request, "message", text=text, back=back, is_retry=False)
         raise web.HTTPSeeOther(request.rel_url.raw_path.removesuffix("confirm") + "link")
 
-    def _linked_text(self, request: web.Request, *, is_car: bool) -> str:
-        """Return how a visitor pays with the id that has just been linked."""
-        words = self._layout.wording(request)
-        if is_car:  # It sends its id only when it is plugged in.
-            return words.gettext(
-                "It is linked. To charge now, pull out the cable and plug it in again."
-            )
-        return words.gettext("It is linked. From now on, hold up your card to start and to stop.")
-
     async def links_of(self, request: web.Request, card: str | None) -> list[ShownLink]:
-        """Return the links of a prepaid card, for the template `links.html`."""
-        links = {} if card is None else await self._ids.links_of(card)
-        return [
-            self._shown(ChangeLinkForm(card or "", id_hash, self._expiry_us()), each, request)
+        """Return the links of a prepaid card for the template `links.html`, the oldest first."""
+        if card is None or not (links := await self._ids.links_of(card)):
+            return []
+        summary = await summary_of(card, self._cards, self._kiosk)
+        form = ChangeLinksForm(card, tuple(links), self._expiry_us())
+        seal_of_all = self._seal.close(form, phone_of(request))
+        shown = [
+            self._shown(replace(form, id_hashes=(id_hash,)), each, request)._replace(
+                refusal=None if summary.is_active else summary.refusal, seal_of_all=seal_of_all
+            )
             for id_hash, each in links.items()
         ]
+        return sorted(shown, key=lambda each: each.details.linked_us)
 
-    def _shown(self, form: ChangeLinkForm, link: LinkedId, request: web.Request) -> ShownLink:
+    def _shown(self, form: ChangeLinksForm, link: LinkedId, request: web.Request) -> ShownLink:
         now_us = self._kiosk.now_us()
-        sales = self._kiosk.sales.spending_of(form.id_hash, form.card)
+        (id_hash,) = form.id_hashes
+        sales = self._ids.spending(id_hash, link, form.card)
         days = SALES_KEPT_US // US_PER_DAY
         spent = Counter[int]()  # By the number of days since then.
         for each in sales:
@@ -180,31 +212,66 @@ class LinkPages:
 
         expires_us = link.until_us[form.card]
         return ShownLink(
+            id_hash=id_hash,
+            details=link.details_of(form.card),
             is_car=link.is_car,
             daily_limit=link.limits[form.card],
             spent_today=spent[0],
             spent=sum(amount for ago, amount in spent.items() if ago < days),
             days=days,
-            expires=datetime.fromtimestamp(expires_us / US_PER_S, UTC),
+            expires=datetime.fromtimestamp(expires_us / US_PER_S, self._ids.zone),
             has_expired=expires_us <= now_us,
             has_other_payers=bool(set(link.valid_payers(now_us)) - {form.card}),
             seal=self._seal.close(form, phone_of(request)),
         )
 
-    async def _change_link(self, request: web.Request) -> web.Response:
-        """Renew or remove a link, as the button `renew` or `remove` asks."""
-        fields = await request.post()
-        sealed = str(fields.get("renew") or fields.get("remove", ""))
-        form = self._seal.open(sealed, phone_of(request), ChangeLinkForm)
-        if self._kiosk.now_us() > form.until_us:
-            raise OldFormError(Reason.OLD_SCAN)
+    async def _change_links(self, request: web.Request) -> web.Response:
+        """Do what a button below a link asks for, and lead to the page that shows the result.
 
-        if fields.get("renew"):
-            await self._ids.renew(form.card, form.id_hash)
-        else:
-            await self._ids.unlink(form.card, only=form.id_hash)
+        The button is `renew`, `remove`, which only asks, or `confirm`, which removes.
+        """
+        fields = await request.post()
+        button = next((each for each in ("renew", "confirm") if each in fields), "remove")
+        sealed = str(fields.get(button, ""))
+        if (form := self._opened(request, sealed)) is not None:
+            for id_hash in form.id_hashes:
+                if button == "renew":
+                    await self._ids.renew(form.card, id_hash)
+                elif button == "confirm":
+                    await self._ids.unlink(form.card, only=id_hash)
+        query = {"seal" if button == "renew" else "remove": sealed}
+        raise web.HTTPSeeOther(f"/links?{urlencode(query)}")
+
+    async def _show_links(self, request: web.Request) -> web.Response:
+        """List a card's links; with `remove`, ask about some of them, or say that they are gone."""
+        sealed = request.query.get("remove") or request.query.get("seal", "")
+        if (form := self._opened(request, sealed)) is None:
+            return self._layout.render(
+                request, "card_search", seller="", notice=Reason.OLD_SCAN, account_address=""
+            )
+
         links = await self.links_of(request, form.card)
-        return self._layout.render(request, "link_list", links=links)
+        state = LinkListState.LISTED
+        if "remove" in request.query:
+            meant = [each for each in links if each.id_hash in form.id_hashes]
+            state = LinkListState.ASKING if meant else LinkListState.REMOVED
+            links = meant or links
+        return self._layout.render(
+            request,
+            "link_list",
+            state=state,
+            links=links,
+            seal=sealed,
+            codes=[each[:CODE_DIGITS].upper() for each in form.id_hashes],
+        )
+
+    def _opened(self, request: web.Request, sealed: str) -> ChangeLinksForm | None:
+        """Return the content of a button below a link; None if it is too old, or another's."""
+        with suppress(OldFormError):
+            form = self._seal.open(sealed, phone_of(request), ChangeLinksForm)
+            if self._kiosk.now_us() <= form.until_us:
+                return form
+        return None
 
     def _expiry_us(self) -> int:
         return self._kiosk.now_us() + FORM_US
@@ -213,6 +280,22 @@ class LinkPages:
         """Return the prepaid card that a phone can spend from; empty if there is none."""
         known = self._phones.unlimited_card_cookie(request)
         return "" if known is None else known.card
+
+
+def parse_limit(typed: str, currency: Currency) -> int:
+    """Return a typed daily limit. Its decimals may follow a point or a comma. [base units]
+
+    Raises:
+        ReservationDeclinedError: It is no sum above 0, has parts of a cent, or is ambiguous.
+    """
+    limit = 0
+    with suppress(InputError):
+        limit = currency.parse(typed.replace(",", "."))
+    if _THOUSANDS.search(typed) or limit % currency.step:
+        raise ReservationDeclinedError(Reason.UNCLEAR_LIMIT)
+    if not limit:
+        raise ReservationDeclinedError(Reason.NO_LIMIT)
+    return limit
 
 
 def _outlet_of(request: web.Request) -> dict[str, str]:

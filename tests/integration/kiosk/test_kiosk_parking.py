@@ -189,31 +189,6 @@ async def test_refund_is_shown_on_the_parking_sessions_page(
         assert await anna.balance() == 10 * TOKEN
 
 
-async def test_second_prepaid_card_can_be_merged_into_the_first_to_pay_the_exit(
-    square: Square, tmp_path: Path
-) -> None:
-    """The second card's tokens are moved onto the one with which the driver has entered."""
-    settings = kiosk_settings(square, tmp_path)
-    async with phone_of(settings) as anna, phone_of(settings) as other:
-        async with running_kiosk(square, settings):
-            anna.code, other.code = [await new_card(settings) for _ in range(2)]
-            await anna.load("/at/square")
-            await anna.tap(code=anna.code)
-            await anna.until("I am at the exit")
-        async with running_kiosk(square, settings):
-            await anna.until("Your car is still inside")
-            left = await anna.balance()
-            await anna.load("/at/square")
-            await anna.tap(to="/card/add", code=other.code)
-            await anna.until("You owe")
-            assert await anna.balance() == 10 * TOKEN + left
-            assert await other.balance() == 0
-            await anna.load("/at/square")
-            await anna.tap(code="")
-            await anna.until("Receipt")
-            assert square.inside == 0
-
-
 @pytest.mark.parametrize("is_forgotten", [False, True])
 async def test_a_car_that_staff_let_out_owes_nothing(
     square: Square, tmp_path: Path, *, is_forgotten: bool

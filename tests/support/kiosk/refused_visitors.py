@@ -12,7 +12,7 @@ DAY_S = 86_400
 async def empty_card(at: TownKiosk) -> str:
     """Return a card that holds nothing."""
     card = await at.card()
-    await at.cards.merge(card, into=await at.card())
+    await at.cards.join(card, into=await at.card(), by="staff")
     return card
 
 

@@ -21,7 +21,13 @@ from tests.support.kiosk.stripe_account import DAY_S, ITEM, VERSIONS, Account, P
 KEY, TEST_KEY = "rk_live_kiosk", "rk_test_kiosk"
 
 GOOD_CARD, DECLINED_CARD, ASKING_CARD = "4242424242424242", "4000000000000002", "4000002500003155"
-"""Stripe's test cards; the last one needs a second step."""
+"""Stripe's test cards; the last one needs 3-D Secure."""
+
+CHALLENGE = (
+    '<!doctype html><h1>3-D Secure</h1><form method="post">'
+    '<button name="answer" value="complete">Complete</button>'
+    '<button name="answer" value="fail">Fail</button></form>'
+)
 
 
 class Checkout(Account):
@@ -132,8 +138,12 @@ class Checkout(Account):
         """Authorise the amount. With the field `closes`, the browser does not return."""
         session, fields = self.sessions[request.match_info["id"]], await request.post()
         assert session.status == "open"
-        if fields["number"] == DECLINED_CARD or fields.get("second_step") == "false":
+        if fields.get("number") == DECLINED_CARD:
             return await self.show_page(request, "Your card was declined.")
+        if fields.get("number") == ASKING_CARD:  # Until the answer, the session stays open.
+            return web.Response(text=CHALLENGE, content_type="text/html")
+        if fields.get("answer") == "fail":
+            return await self.show_page(request, "We were unable to authenticate your card.")
 
         self.authorise(session)
         if "closes" in fields:

@@ -91,8 +91,8 @@ async def test_blocked_card_can_neither_pay_nor_be_merged_except_by_staff(cards)
     assert await cards.balance(lost) == 0
     for attempt in (
         cards.reserve("a", lost, 1),
-        cards.merge(lost, into=finders),
-        cards.merge(finders, into=lost),
+        cards.top_up(finders, source=lost, balance=10**9, at_most=1),
+        cards.top_up(lost, source=finders, balance=10**9, at_most=1),
     ):
         with pytest.raises(ReservationDeclinedError, match="blocked"):
             await attempt

@@ -1,5 +1,6 @@
 """A thief leaves a card with a debt: strangers read whose debt it is before they could pay it."""
 
+import re
 from pathlib import Path
 from urllib.parse import quote
 
@@ -45,10 +46,13 @@ async def test_finder_of_a_card_left_by_a_fraudster_is_warned_of_its_parking_deb
             phone.address, phone.text = debt, page
             await phone.load(f"/card/{planted}")
             await phone.tap()
+            card = await at.cards.find(planted)
+            await at.cards.pay_out(card, None, by="staff")
             assert "The other card on this phone owes <b>0.01 tokens</b> for a car at square" in (
                 await phone.load(f"/card/{own}")
             )
-            refused = await phone.tap(to="/card/add")
+            (button,) = re.findall('name="top_up" value="([^"]+)"', phone.text)
+            refused = await phone.tap(to="/card/add", top_up=button)
             assert "This card has another car in this car park" in refused
             assert await at.cards.balance(await at.cards.find(own)) == before
             assert len(shop.backend.cars) == len(lives)

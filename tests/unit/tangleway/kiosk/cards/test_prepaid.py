@@ -40,18 +40,28 @@ async def test_repeated_reserve_and_capture_charge_the_card_once(cards):
     assert await cards.balance(card) == 380
 
 
-async def test_repeated_or_concurrent_merging_of_cards_neither_creates_nor_loses_money(cards):
-    """Also if both cards are the same one, or each is moved onto the other at once."""
+async def test_repeated_or_concurrent_joining_of_cards_neither_creates_nor_loses_money(cards):
+    """Also if each is moved onto the other at once."""
     first, second = [await cards.find(await cards.issue(amount)) for amount in (500, 70)]
     await cards.reserve("a", second, 20)
-    assert [await cards.merge(second, into=first) for _ in range(2)] == [550, 550]
-    assert await cards.merge(first, into=first) == 550
+    assert [await cards.join(second, into=first, by="staff") for _ in range(2)] == [550, 550]
     await cards.release("a")
-    await asyncio.gather(cards.merge(first, into=second), cards.merge(second, into=first))
+    await asyncio.gather(
+        cards.join(first, into=second, by="staff"), cards.join(second, into=first, by="staff")
+    )
     assert await cards.balance(first) + await cards.balance(second) == 570
+
+
+async def test_top_up_moves_only_what_is_missing_and_agreed_and_the_book_still_adds_up(cards):
+    first, second = [await cards.find(await cards.issue(amount)) for amount in (70, 500)]
+    for at_most, balances in ((10, [80, 490]), (400, [100, 470]), (400, [100, 470])):
+        await cards.top_up(first, source=second, balance=100, at_most=at_most)
+        assert [await cards.balance(each) for each in (first, second)] == balances
+    await cards.top_up(first, source=first, balance=200, at_most=100)
     with pytest.raises(ReservationDeclinedError, match="not known"):
-        await cards.merge(first, into="0" * 32)
-    assert await cards.balance(first) + await cards.balance(second) == 570
+        await cards.top_up("0" * 32, source=first, balance=200, at_most=100)
+    totals = (await cards.book()).totals
+    assert (totals.on_cards, totals.difference) == (570, 0)
 
 
 async def test_released_and_refunded_money_goes_to_the_card_it_was_merged_into(cards):
@@ -60,13 +70,13 @@ async def test_released_and_refunded_money_goes_to_the_card_it_was_merged_into(c
     for sale in ("released", "captured", "refunded", "last"):
         await cards.reserve(sale, first, 10)
     await cards.capture("refunded", 10)
-    await cards.merge(first, into=second)
-    await cards.merge(second, into=third)
+    await cards.join(first, into=second, by="staff")
+    await cards.join(second, into=third, by="staff")
     await cards.release("released")
     await cards.capture("captured", 4)
     await cards.refund("refunded", 7)
     assert [await cards.balance(each) for each in (first, second, third)] == [0, 0, 283]
-    await cards.merge(third, into=first)
+    await cards.join(third, into=first, by="staff")
     await cards.release("last")
     assert [await cards.balance(each) for each in (first, second, third)] == [293, 0, 0]
 

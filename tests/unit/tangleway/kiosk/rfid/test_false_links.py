@@ -72,6 +72,6 @@ async def test_rfid_tap_before_plug_in_is_refused_even_while_someone_waits_to_li
     """The card comes before the cable. The site must know that, to send its id again."""
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, await at.card())
-        readers._ids.request_link(await at.card(), **LEFT, daily_limit=1)
+        readers.ids.request_link(await at.card(), **LEFT, daily_limit=1)
         with pytest.raises(RefusedError, match="no car was plugged in"):
             await readers.present(replace(TAP, outlets=()))

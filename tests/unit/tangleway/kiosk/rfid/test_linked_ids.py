@@ -84,7 +84,7 @@ async def test_linking_a_tag_to_a_second_prepaid_card_keeps_the_first_card_as_pa
     assert list((await ids.allowances(ids.hash_of(TAG))).items()) == [("anna", 400), ("ben", 1)]
     assert len((await ids.links_of("anna"))[ids.hash_of(TAG)].payers) == 2
 
-    await ids.unlink("anna")
+    await ids.unlink("anna", only=ids.hash_of(TAG))
     assert await ids.payer_of(TAG) == ("ben", 1)
     assert await ids.free(ids.hash_of(TAG))
     assert not await ids.free(ids.hash_of(TAG))
@@ -102,7 +102,7 @@ async def test_tag_that_an_old_release_linked_to_two_cards_pays_again_once_it_is
         await convert(journal, now_us=clock.now_us())
         assert await ids.payer_of(TAG) == ("", 0)
         assert len((await ids.links_of("anna"))[ids.hash_of(TAG)].payers) == 2
-        await ids.unlink("ben")
+        await ids.unlink("ben", only=name)
         assert await ids.payer_of(TAG) == ("", 0)
         await ids.renew("anna", name)
         assert await ids.payer_of(TAG) == ("anna", 300)

@@ -92,9 +92,9 @@ async def test_empty_prepaid_card_cannot_link_an_id(town: Town, tmp_path: Path) 
         phone_of(settings) as stranger,
     ):
         code = await at.cards.issue(1)
-        await at.cards.merge(await at.cards.find(code) or "", into=await at.card())
         await stranger.load(f"/card/{code}")
         await stranger.tap(remember="on")
+        await at.cards.pay_out(await at.cards.find(code), None, by="staff")
         assert "Link a card or car" not in await stranger.load("/at/mill/left")
         assert (
             "your prepaid card is empty"

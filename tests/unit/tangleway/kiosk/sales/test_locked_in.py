@@ -137,7 +137,7 @@ async def test_topping_up_a_card_returns_to_the_page_of_the_same_car_park(
                 await phone.load(f"/card/{code}")
                 await phone.tap(remember="on")
                 await phone.load(f"/at/{name}")
-                shown = await phone.tap("/card/add", code=await at.cards.issue(1))
+                shown = await phone.tap(code=await at.cards.issue(1))
                 assert f"<h1>{name}" in shown
 
 
@@ -218,29 +218,3 @@ async def test_driver_who_paid_but_reached_the_exit_too_late_can_pay_the_rest_an
         await phone.tap("/at/square")
         await leaving
         assert not shop.backend.cars
-
-
-async def test_driver_whose_card_cannot_cover_the_parking_fee_can_merge_two_cards_and_leave(
-    town: Town, tmp_path: Path
-) -> None:
-    """The phone then knows the second card, which has no car inside."""
-    async with (
-        town.playing(limit_s=10_000),
-        open_shop(town, car_park(pricing=SAME_PRICE)) as shop,
-    ):
-        code, number = await park_and_kill_the_kiosk(town, "square")
-        async with (
-            town_kiosk(town, "square") as at,
-            at.phones(tmp_path) as settings,
-            phone_of(settings) as phone,
-        ):
-            await ended(at, number)
-            await phone.load("/at/square")
-            await phone.tap(code=code)
-            await phone.tap(code=await at.cards.issue(1))
-            await phone.until("Add the balance of the other card to mine")
-
-            assert "Your car is still inside" in await phone.tap("/card/add", code=code)
-            await phone.tap()
-            await phone.until("Nothing is due")
-            assert not shop.backend.cars

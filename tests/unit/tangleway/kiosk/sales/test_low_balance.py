@@ -32,11 +32,10 @@ async def test_page_shows_balance_and_price_if_the_card_holds_too_little(
             await phone.tap(remember="on")
         await phone.load("/at/square")
         assert "Park for up to 0.01" in phone.text
-        assert ("That is too little" in phone.text) is is_known
+        assert ("Your card holds too little" in phone.text) is is_known
         await phone.tap(**({} if is_known else {"code": code}))
-        await phone.until(
-            "Your card holds 0.0001 tokens, but this costs up to 0.01: use another card."
-        )
+        assert "Your card holds too little for this: use another card." in phone.text
+        assert "That card holds 0.0001 tokens." in phone.text
         assert not shop.backend.cars
         assert await phone.load(f"/card/{code}")
         assert "holds 0.0001 tokens" in phone.text

@@ -35,7 +35,7 @@ async def test_unsettled_charge_at_an_offline_site_does_not_block_the_card_elsew
         assert not first.is_over.is_set()
         assert at.kiosk.sale_at("mill", "left") is None
         await town.grant("kiosk")
-        await at.cards.merge(await at.card(), into=first.sale.payer)
+        await at.cards.join(await at.card(), into=first.sale.payer, by="staff")
         shown = await at.kiosk.quote("grove", "left")
         assert await at.kiosk.begin("second", first.sale.payer, shown) is not None
 

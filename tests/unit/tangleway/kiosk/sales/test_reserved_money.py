@@ -81,16 +81,18 @@ async def test_card_whose_money_is_all_reserved_is_not_shown_as_empty(tmp_path: 
         await charge.is_charging.wait()
         assert await at.cards.balance(card) == 0
 
-        assert "is reserved for a running purchase" in await phone.load(f"/card/{code}")
+        assert "is on hold for mill" in await phone.load(f"/card/{code}")
         await phone.tap(remember="on")
         page = await phone.load("/at/square")
-        assert ("is empty" in page, "is reserved for a running purchase" in page) == (False, True)
-        await phone.tap(code=code, remember="on")
-        await phone.until("The money on this card is reserved")
+        assert ("holds nothing" in page, "is reserved for a running purchase" in page) == (
+            False,
+            True,
+        )
+        assert "The money on this card is reserved" in await phone.tap(code=code, remember="on")
 
         charge.stop()
         await charge.is_over.wait()
         await at.cards.pay_out(card, None, by="staff")
-        assert "Your card is empty" in await phone.load("/at/square")
+        assert "This card holds nothing" in await phone.load("/at/square")
         await at.kiosk.begin("empty", card, await at.kiosk.quote("square", "", time_s=3_600))
         assert (await ended(at, "empty")).reason == Reason.EMPTY_CARD

@@ -106,7 +106,7 @@ async def test_parking_debt_is_still_paid_if_the_payment_that_replaced_a_stuck_o
         at, amount = stay.at, stay.shop.backend.status["promised"]
         shown = await at.kiosk.way_out(await at.kiosk.sale("leaving"))
         if failure == "old price":  # The reservation no longer covers the debt.
-            await at.cards.merge(stay.card, into=await at.card())
+            await at.cards.join(stay.card, into=await at.card(), by="staff")
             shown = old_price
         else:
             monkeypatch.setattr(at.kiosk._offers, "request_offer", fail)
@@ -162,7 +162,7 @@ async def test_driver_can_leave_although_two_exit_payments_in_a_row_are_stuck(
         # The card gets money for the time since, but not for the whole stay again.
         shown = await kiosk.way_out(late)
         more = await stay.at.cards.find(await stay.at.cards.issue(shown.at_most - late.reserved))
-        await stay.at.cards.merge(more, into=stay.card)
+        await stay.at.cards.join(more, into=stay.card, by="staff")
         await kiosk.begin("last", stay.card, shown)
         async with town.clock.timeout(S_PER_MINUTE):
             await stay.shop.backend._exit.drive_through()
@@ -235,7 +235,7 @@ async def test_crash_while_moving_reserved_money_to_a_new_exit_payment_allows_no
         await town.clock.sleep(2 * S_PER_MINUTE)
 
         at = stay.at
-        await at.cards.merge(stay.card, into=await at.card())
+        await at.cards.join(stay.card, into=await at.card(), by="staff")
         await at.kiosk.begin("last", stay.card, shown)
         assert (await ended(at, "last")).was_refused
         assert stay.shop.backend.status["promised"] == 0

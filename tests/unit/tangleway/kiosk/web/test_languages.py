@@ -173,11 +173,10 @@ def test_stop_reason_saved_in_an_old_wording_is_shown_reworded_and_translated() 
     assert wording("de").sentence("you have stopped it") == "Sie haben den Ladevorgang beendet."
 
 
-def test_unknown_refusal_text_is_escaped_and_shown_only_in_english() -> None:
-    error = RefusedError("we <b>rebuild</b> today")
-    assert wording("en").sentence(error) == "We &lt;b&gt;rebuild&lt;/b&gt; today."
+def test_unknown_refusal_is_replaced_because_it_may_be_meant_for_an_agent() -> None:
+    error = RefusedError("order more, or choose another seller")
+    assert wording("en").sentence(error).startswith("The site cannot sell this now")
     assert wording("de").sentence(error).startswith("Die Anlage kann das gerade nicht anbieten")
-    assert "token" not in wording("en").sentence(RefusedError("it takes 3 tokens"))
 
 
 async def test_chosen_language_overrides_the_browser_setting_on_later_pages(

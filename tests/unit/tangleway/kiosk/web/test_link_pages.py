@@ -131,9 +131,9 @@ async def test_id_link_shows_its_spending_expires_and_can_be_renewed_or_removed(
         (button,) = re.findall('name="renew" value="([^"]+)"', anna.text)
         async with phone_of(street.settings) as other:
             other.text = anna.text
-            assert "opened on another phone" in await other.tap(to="/links", renew=button)
+            assert "scan your card again" in await other.tap(to="/links", renew=button)
         assert "It pays until" in await anna.tap(to="/links", renew=button)
         assert (await ids.payer_of(TAP.token))[0] == card
 
-        assert "only your phone pays now" in await anna.tap(to="/links", remove=button)
+        assert "only your phone pays now" in await anna.tap(to="/links", confirm=button)
         assert not await ids.links_of(card)

@@ -59,10 +59,9 @@ async def test_exit_payment_can_be_retried_after_a_mistyped_code(
             await phone.tap(code=code)
             await phone.load("/at/square")
             await phone.until("You owe")
-            for path in ("", "/card/add"):
-                await phone.tap(to=path, code=WRONG)
-                assert asks_again(phone, "This code is not known here: check it.", WRONG)
-                assert "You owe" in phone.text
+            await phone.tap(code=WRONG)
+            assert asks_again(phone, "This code is not known here: check it.", WRONG)
+            assert "You owe" in phone.text
             await phone.tap(code=await at.cards.issue(GRANT))
             await phone.until("Nothing is due")
             assert not shop.backend.cars
@@ -111,19 +110,19 @@ async def test_expired_form_asks_to_check_the_price_and_then_works(
         assert "/sale/" in phone.address
 
 
-async def test_going_back_after_an_empty_card_allows_paying_with_another_card(
+async def test_going_back_after_a_purchase_allows_paying_with_another_card(
     town: Town, tmp_path: Path
 ) -> None:
     async with visiting(town, tmp_path) as (at, phone):
-        empty, full = await at.cards.issue(1), await at.cards.issue(GRANT)
-        await at.cards.merge(await at.cards.find(empty) or "", into=await at.card())
+        first, second = await at.cards.issue(GRANT), await at.cards.issue(GRANT)
         page, address = await phone.load("/at/mill/left"), phone.address
-        await phone.tap(code=empty)
-        await phone.until("This card holds nothing")
+        await phone.tap(code=first)
+        await phone.tap(do="stop")
+        await phone.until("Charge again")
         phone.text, phone.address = page, address
-        await phone.tap(code=full)
-        assert asks_again(phone, "check the price, then tap again.", full)
-        await phone.tap(code=full)
+        await phone.tap(code=second)
+        assert asks_again(phone, "check the price, then tap again.", second)
+        await phone.tap(code=second)
         await phone.until('value="stop"')
 
 
@@ -135,6 +134,6 @@ async def test_no_page_is_a_dead_end(town: Town, tmp_path: Path) -> None:
                 assert answer.status in {HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED}
                 assert "scan the code" in await answer.text()
         await phone.load("/at/mill/left")
-        await phone.tap(to="/at/mill/left/unlink")
+        await phone.tap(to="/at/mill/left/confirm")
         assert '<a href="/at/mill/left">Back</a>' in phone.text
         assert '<a href="/at/mill/none">Try again</a>' in await phone.load("/at/mill/none")

@@ -1,0 +1,206 @@
+"""A town in memory that counts in euros: two outlets, a car park, a toll gate, and their kiosk."""
+
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from unittest.mock import patch
+
+import msgspec
+from aiohttp import web
+
+from charger_agent import OutletSettings
+from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent.policy import Pricing
+from ledger_core import TOKEN, Currency, remembered_signatures
+from parking_agent import ParkingPricing, TollPricing
+from tangleway.buying import CardBuyer
+from tangleway.kiosk import KioskSettings
+from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.desk import Desk, DeskAnswer, DeskRequest
+from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
+from tangleway.kiosk.rfid.presented_ids import PresentedId
+from tangleway.kiosk.rfid.readers import CardReaders
+from tangleway.kiosk.web.pages import Pages
+from tangleway.negotiation import DialogueState
+from tangleway.runtime import Refunds
+from tests.support.kiosk.memory_browser import HOST, ORIGIN, Browser
+from tests.support.kiosk.town_kiosk import KilledError
+from tests.support.town import memory_ledger
+from tests.support.town.shopper import shopper
+from tests.support.town.shops import Shop, car_park, charger, gate, open_shop, tariff
+from tests.support.town.town import Town
+
+EURO = Currency("EUR")
+CENT = EURO.step
+SECRET = b"s" * 32
+FUNDS = 10_000 * TOKEN
+
+OUTLETS = ("left", "right")
+
+TOLLS = {"car": 250, "heavy": 700}
+"""[cents]"""
+
+
+class VisitedTown:
+    """The sellers and the kiosk, with what staff and drivers do there apart from tapping."""
+
+    kiosk: Kiosk
+    cards: PrepaidCards
+    ids: LinkedIds
+
+    def __init__(self, town: Town, folder: Path, shops: dict[str, Shop]) -> None:
+        self.town, self.clock, self.shops = town, town.clock, shops
+        self._folder = folder
+        self._running = AsyncExitStack()
+
+    def server(self) -> web.Server:
+        """Return the kiosk's web server, which then finds the proofs of all sales."""
+        for name, proof in self.town.receipts["kiosk"].kept.items():
+            if not (file := self._folder / name).exists():
+                file.write_bytes(proof)
+        return self._runner.server
+
+    def phone(self, language: str = "en") -> Browser:
+        return Browser(self.server, language=language)
+
+    async def phone_with(self, code: str) -> Browser:
+        """Return a phone that remembers a card."""
+        phone = self.phone()
+        await phone.open(f"/card/{code}")
+        await phone.tap("Use it on this phone", remember="on")
+        return phone
+
+    async def card(self, cents: int) -> str:
+        """Return the code of a new card."""
+        return await self.cards.issue(cents * CENT)
+
+    async def cents_on(self, code: str) -> int:
+        return await self.cards.balance(await self.cards.find(code)) // CENT
+
+    async def staff(self, request: DeskRequest) -> DeskAnswer:
+        answer = await self._desk.answer(msgspec.json.encode(request), 0)
+        return msgspec.json.decode(answer, type=DeskAnswer)
+
+    async def plug(self, outlet: str = "left", *, is_in: bool = True) -> None:
+        site = self.shops["mill"].backend
+        driver = site.drivers[outlet]
+        driver.plug_in(11_000) if is_in else driver.unplug()
+        await site._handle_status(outlet, await driver.status())
+
+    async def hold_up(self, badge: str, outlet: str = "left") -> DeskAnswer:
+        """Show a badge at an outlet that has a reader of its own."""
+        age_s = self.shops["mill"].backend._places.present_s(outlet)
+        cables = {} if age_s is None else {outlet: age_s}
+        return await self.staff(
+            PresentedId(
+                token=badge,
+                seller="mill",
+                outlets=tuple(cables),
+                station=(outlet,),
+                plugged_before_s=cables,
+            )
+        )
+
+    async def refund(self, seller: str, cents: int) -> None:
+        """Refund a part of a seller's latest paid sale that has no refund yet, as its staff do."""
+        entries = [each for each in await self.town.entries(seller) if each.paid]
+        states = [(DialogueState.decode(each.snapshot), each) for each in entries]
+        if paid := [each for state, each in states if state.ended and not state.credited]:
+            entry = max(paid, key=lambda each: each.changed_at_us)
+            given = Refunds(self.shops[seller].runtime)
+            await given.give_back(entry, min(entry.paid, cents * CENT), within_s=30)
+            await given.close()
+
+    async def until(self, phone: Browser, text: str, *, within_s: int = 120) -> str:
+        """Reload a phone's page until it shows a text."""
+        for _ in range(within_s):
+            if text in await phone.open(phone.page.address):
+                return phone.text
+            await self.clock.sleep(1)
+        raise AssertionError(f"no {text!r}: {phone.text}")
+
+    async def restart(self, *, off_s: float = 0) -> None:
+        """Kill the kiosk, and start it again."""
+        await self.kill()
+        await self.clock.sleep(off_s)
+        await self._running.enter_async_context(self._kiosk())
+
+    async def kill(self) -> None:
+        await self._running.aclose()
+
+    @asynccontextmanager
+    async def _kiosk(self) -> AsyncIterator[None]:
+        sellers = tuple(self.shops)
+        settings = KioskSettings(card="", sellers=sellers, address=ORIGIN, up_to=80 * TOKEN)
+        assert settings.host == HOST
+        with suppress(KilledError):
+            async with shopper(self.town, "kiosk") as at:
+                runtime = replace(at.runtime, currency=EURO)
+                self.cards = PrepaidCards(runtime.journal, secret=SECRET, clock=self.clock)
+                self.ids = LinkedIds(runtime.journal, clock=self.clock, secret=SECRET)
+                buyer = CardBuyer(runtime, at.desk)
+                opening = Kiosk.open(buyer, self.cards, sellers=sellers, up_to=settings.up_to)
+                async with opening as self.kiosk:
+                    self._desk = Desk(self.cards, CardReaders(self.kiosk, self.ids), self.kiosk)
+                    more = {"settings": settings, "secret": SECRET, "receipts": self._folder}
+                    pages = Pages(self.kiosk, self.cards, self.ids, **more)
+                    self._runner = web.AppRunner(pages.application(), access_log=None)
+                    await self._runner.setup()
+                    try:
+                        yield
+                    finally:
+                        await self._runner.cleanup()
+                raise KilledError
+
+
+@asynccontextmanager
+async def visited_town(
+    folder: Path,
+    *sellers: str,
+    fee_cents: int = 0,
+    hour_cents: int = 600,
+    time_zone: str = "",
+) -> AsyncIterator[VisitedTown]:
+    """Run some of the sellers `mill`, `square` and `gate` and their kiosk, while time passes.
+
+    Args:
+        fee_cents: The start fee of a charge. A minute of charging costs about 0.37 €.
+        hour_cents: The price of an hour in the car park.
+        time_zone: The zone that the sellers name.
+    """
+    prices = {"energy": 2 * TOKEN} | ({"flat": fee_cents * CENT} if fee_cents else {})
+    hour = tariff(time=hour_cents * CENT, parking_time=hour_cents * CENT)
+    tolls = {name: cents * CENT for name, cents in TOLLS.items()}
+    settings = {
+        "mill": charger(
+            outlets=tuple(OutletSettings(name=each) for each in OUTLETS),
+            pricing=Pricing(tariff=tariff(**prices), load_percent=0),
+        ),
+        "square": car_park(bays=4, pricing=ParkingPricing(tariff=hour, occupancy_percent=0)),
+        "gate": gate(pricing=TollPricing(classes=tolls)),
+    }
+    services = {"mill": "charge", "square": "park", "gate": "toll"}
+    usual = {"mill": {"places": list(OUTLETS)}, "square": {}, "gate": {"classes": tolls}}
+
+    with patch.object(memory_ledger, "SUPPLY", FUNDS):
+        town = Town(speed=1.0)
+    await town.grant("kiosk", FUNDS)
+    async with AsyncExitStack() as stack:
+        stack.enter_context(remembered_signatures())
+        stack.enter_context(patch.object(SimulatedCharger, "capabilities", frozenset()))
+        await stack.enter_async_context(town.playing(10**7, step_s=0.5))
+        shops = {}
+        for name in sellers:
+            shop = shops[name] = await stack.enter_async_context(open_shop(town, settings[name]))
+            await shop.runtime.discovery.advertise(
+                endpoint=shop.desk.endpoint,
+                services=(services[name],),
+                position_m=settings[name].position_m,
+                details=usual[name] | ({"time_zone": time_zone} if time_zone else {}),
+            )
+        visited = VisitedTown(town, folder, shops)
+        stack.push_async_callback(visited.kill)
+        await visited.restart()
+        yield visited

@@ -1,0 +1,171 @@
+"""A card's page is its account, and lists show what each purchase has cost in the end."""
+
+from pathlib import Path
+
+import pytest
+
+from ledger_core.units import US_PER_S
+from tangleway.kiosk.desk import BlockCard, JoinCards
+from tangleway.kiosk.web.card_pages import SCANNED_US
+from tests.support.kiosk.memory_browser import Browser
+from tests.support.kiosk.visited_town import VisitedTown, visited_town
+
+pytestmark = pytest.mark.heavy
+
+
+async def pay_toll(town: VisitedTown, phone: Browser) -> None:
+    await phone.open("/at/gate")
+    await phone.tap("Pay the toll")
+    await town.until(phone, "The toll is paid")
+
+
+async def charge(town: VisitedTown, code: str, outlet: str = "left") -> Browser:
+    """Return a phone that has paid with a typed card, once its car has charged for a while."""
+    phone = town.phone()
+    await town.plug(outlet)
+    await phone.open(f"/at/mill/{outlet}")
+    await phone.tap("Charge for", code=code)
+    await town.clock.sleep(40)
+    await phone.reload()
+    return phone
+
+
+def euros(cents: int) -> str:
+    return f"{cents / 100:.2f} €"
+
+
+@pytest.mark.parametrize("is_same_card", [True, False])
+async def test_first_phone_lists_the_whole_stay_whose_exit_another_has_paid(
+    tmp_path: Path, *, is_same_card: bool
+) -> None:
+    async with visited_town(tmp_path, "square") as town:
+        first, second = town.phone(), town.phone()
+        code, other = await town.card(1_000), await town.card(1_000)
+        await first.open("/at/square")
+        await first.tap("Park for", code=code)
+        await town.clock.sleep(120)
+        await town.restart()
+        await town.clock.sleep(120)
+        await second.open("/exit/square")
+        await second.tap("Show my parking session", code=code)
+        address, fields = second.filled("Pay and open")
+        await second.open(address, fields | {"code": "" if is_same_card else other})
+        await town.until(second, "Nothing is due")
+
+        by_other = 1_000 - await town.cents_on(other)
+        total = euros(1_000 - await town.cents_on(code) + by_other)
+        await first.open("/at/square")
+        (row,) = first.page.rows
+        assert total in row.text
+        await first.open(row.address)
+        await town.until(first, f"Total {total}")
+        account = await first.open(f"/card/{code}")
+        assert (f"another card paid {euros(by_other)}" in account) is not is_same_card
+
+
+async def test_account_reaches_the_first_of_eleven_purchases_with_its_refund(
+    tmp_path: Path,
+) -> None:
+    async with visited_town(tmp_path, "gate") as town:
+        phone = await town.phone_with(await town.card(5_000))
+        await pay_toll(town, phone)
+        await town.refund("gate", 100)
+        await phone.open("/at/gate")
+        await town.until(phone, "You got 1.00 € back. Credit note")
+        for _ in range(10):
+            await pay_toll(town, phone)
+        assert "You got" not in await phone.open("/at/gate")
+
+        assert "Your card holds 23.50 €" in await phone.follow("All purchases and receipts")
+        *purchases, refund = phone.page.rows
+        assert [each.text.endswith("2.50 € Receipt") for each in purchases] == [True] * 11
+        assert "1.00 €" in await phone.open(refund.address)
+        assert "Credit note" in phone.text
+
+
+async def test_page_of_a_remembered_card_does_not_expire_and_another_asks_for_the_code(
+    tmp_path: Path,
+) -> None:
+    async with visited_town(tmp_path, "gate") as town:
+        own, borrowed = await town.phone_with(code := await town.card(500)), town.phone()
+        for phone in (own, borrowed):
+            await phone.open(f"/card/{code}")
+        town.clock._now_us += SCANNED_US + US_PER_S
+        assert "Your card holds 5.00 €" in await own.reload()
+        assert "holds" not in await borrowed.reload()
+        assert "Your card holds 5.00 €" in await borrowed.tap("Show", code=code)
+
+
+async def test_second_and_third_phone_find_the_receipt_of_a_charge(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        await charge(town, code := await town.card(1_000))
+        second, third = town.phone(), town.phone()
+        await second.open("/at/mill/left")
+        await second.tap("Show the charge", code=code)
+        await second.tap("Stop")
+        await town.until(second, "Charge again")
+        await town.plug(is_in=False)
+        total = f"Total {euros(1_000 - await town.cents_on(code))}"
+
+        await second.open("/at/mill/left")
+        await second.follow("Receipt")
+        await town.until(second, total)
+        await third.open("/at/mill/left")
+        await third.follow("Purchases and receipts")
+        await third.tap("Show", code=code)
+        assert total in await third.follow("Receipt")
+
+
+async def test_search_at_another_outlet_leads_to_the_cards_own_charge(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        own = await charge(town, code := await town.card(1_000))
+        await charge(town, await town.card(1_000), "right")
+        phone = town.phone()
+        await phone.open("/at/mill/right")
+        await phone.tap("Show the charge", code=code)
+        assert phone.page.address == own.page.address
+
+
+async def test_card_whose_money_is_on_hold_names_the_hold_and_is_not_called_empty(
+    tmp_path: Path,
+) -> None:
+    async with visited_town(tmp_path, "mill", "gate") as town:
+        await charge(town, code := await town.card(1_000))
+        phone = await town.phone_with(code)
+        texts = [await phone.open("/card"), await phone.open("/at/gate")]
+        texts.append(await phone.tap("Pay the toll", code=code))
+        for text in texts:
+            assert "10.00 € is on hold for mill, outlet left, until that purchase ends" in text
+            assert "empty" not in text
+            assert "holds nothing" not in text
+
+
+async def test_hold_of_a_charge_whose_site_is_gone_names_its_latest_end(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        phone = await charge(town, code := await town.card(1_000))
+        town.town.network.carry = lambda *_, **__: None
+        await phone.tap("Stop")
+        await town.clock.sleep(120)
+        assert "It only waits for its bill, at most until" in await phone.open(f"/card/{code}")
+
+
+async def test_receipts_and_a_parked_car_follow_the_money_of_a_lost_card(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "square", "gate") as town:
+        lost, new = await town.card(1_000), await town.card(100)
+        phone = await town.phone_with(lost)
+        await pay_toll(town, phone)
+        await phone.open("/at/square")
+        await phone.tap("Park for")
+        await town.until(phone, "I am at the exit")
+        await town.staff(BlockCard(card=lost))
+        await town.staff(JoinCards(card=lost, into=new))
+
+        assert "have moved to another card" in await phone.open(f"/card/{lost}")
+        assert not phone.page.rows
+        owner = town.phone()
+        assert "6.00 € is on hold for square" in await owner.open(f"/card/{new}")
+        assert "Total 2.50 €" in await owner.follow("Receipt")
+        await owner.open("/exit/square")
+        await owner.tap("Show my parking session", code=new)
+        await owner.tap("I am at the exit")
+        await town.until(owner, "Nothing is due")
