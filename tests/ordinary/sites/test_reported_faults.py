@@ -25,7 +25,13 @@ FORMS = {
     "station, known code": ("ocpp16", 0, {"errorCode": "HighTemperature"}),
     "OCPP 2": ("ocpp201", 1, {}),
     "station, OCPP 2, invalid": ("ocpp201", 0, {"errorCode": "Error"}),
+    "station, ground fault": ("ocpp16", 0, {"errorCode": "GroundFailure"}),
+    # An Alfen whose own load balancing has lost its meter (lbbrhzn/ocpp 337).
+    "station, safe mode": ("ocpp16", 0, {"errorCode": "OtherError", "vendorErrorCode": "210"}),
 }
+
+PAUSING = ["station, ground fault", *(each for each in FORMS if "station" not in each)]
+"""The forms in which a fault pauses a running charge."""
 
 
 def play_form(steps, form):
@@ -79,7 +85,54 @@ async def assert_only_energy_is_billed(stage):
     assert await stage._spent(stay) == pytest.approx(energy_price, abs=0.011)
 
 
-@pytest.mark.parametrize("form", slow_after(3, FORMS))
+@pytest.mark.parametrize(
+    "form", slow_after(2, [each for each in reversed(FORMS) if each not in PAUSING])
+)
+def test_other_fault_of_the_whole_station_leaves_its_charge_running_and_costs_no_idle_fee(form):
+    async def steps(stage, report_fault):
+        await stage.start_charge()
+        report_fault(on=True)
+        await wait(300)
+        assert stage.power_w == 11_040
+        assert "station 'CP1' reports" in await stage.alerts()
+
+        stage.draw(0)
+        await wait(1_200)
+        stage.draw(11_040)
+        assert await stage.charges()
+        report_fault(on=False)
+        await wait(5)
+        assert await stage.alerts() == ""
+        await assert_only_energy_is_billed(stage)
+
+    play_form(steps, form)
+
+
+def test_ground_fault_of_the_station_outlasts_a_restart_and_ends_when_the_site_asks_about_it():
+    """The station reports no end of its fault by itself."""
+
+    async def steps(stage, report_fault):
+        await stage.start_charge()
+        report_fault(on=True)
+        await wait(30)
+        await stage.trouble("site restart", 5)
+        assert not await stage.charges(90)
+
+        station, trigger = stage.bay.station, stage.bay.station.on_TriggerMessage
+
+        def answer(payload):
+            if payload.get("connectorId") == 0:
+                report_fault(on=False)
+            return trigger(payload)
+
+        station.on_TriggerMessage = answer
+        station.send_heartbeat()
+        assert await stage.charges()
+
+    play_form(steps, "station, ground fault")
+
+
+@pytest.mark.parametrize("form", slow_after(3, PAUSING))
 def test_fault_during_a_charge_is_shown_until_it_ends_and_costs_no_idle_fee(form):
     async def steps(stage, report_fault):
         await stage.start_charge()
