@@ -26,6 +26,8 @@ class PowerState:
         """The latest shares with their causes; empty while the site carries all ratings."""
         self.waiting: frozenset[str] = frozenset()
         """The outlets whose cars get no power for now, since they can charge later."""
+        self.without_cable: set[str] = set()
+        """The outlets whose purchases wait for a cable, and need no power until it is in."""
         self.caps_w: dict[str, int] = {}
         """The highest limits that the site's own `control` allows. [W]"""
         self.guests_first_wh: dict[str, int] = {}
@@ -73,3 +75,4 @@ class PowerState:
             self.sent[name].claim = self.claims[name]
         self.draws.pop(name, None)
         self.silent.discard(name)
+        self.without_cable.discard(name)

@@ -105,6 +105,8 @@ class ConnectorSession:
     [simulated s]"""
     may_be_busy: bool = False
     """Whether the station may refuse the requested start only because of an earlier sale."""
+    lacks_cable: bool = False
+    """Whether the start was requested without a cable."""
     unlocked_at_us: int = 0
     """When the site last unlocked the cable to end a transaction without an id. [µs since 1970]"""
     ended_at_us: int = 0

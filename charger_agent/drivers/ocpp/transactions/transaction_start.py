@@ -185,6 +185,7 @@ class TransactionStart:
 
     async def _request_start(self) -> None:
         self._last_start_request_us = self._clock.now_us()
+        self._connector.session.lacks_cable = self.is_cable_assumed
         self._connector.session.may_be_busy = self._may_be_busy
         before_us = self._ordered_at_us, self._started_empty_at_us
         self._ordered_at_us = self._last_start_request_us
