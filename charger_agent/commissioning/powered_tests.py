@@ -508,7 +508,9 @@ class PoweredTests:
                     return
                 flowed_wh = await self._settled_register_wh() - before_wh
                 took_s = (self._clock.now_us() - began_us) / US_PER_S
-                self._judge_power_cut(flowed_wh, took_s, car_w=flowing_w)
+                verdict = self._judge_power_cut(flowed_wh, took_s, car_w=flowing_w)
+                if verdict is not CheckVerdict.SKIPPED:
+                    await station.record_power_cut_test(has_passed=verdict is CheckVerdict.OK)
 
     async def _has_unused_cable(self, ask: Callable[[str], None]) -> bool:
         """Have the car plugged in again if its station starts only once; return whether it is."""
@@ -532,7 +534,7 @@ class PoweredTests:
                 await self._driver.meter()
         return (await self._driver.meter()).energy_wh
 
-    def _judge_power_cut(self, flowed_wh: int, took_s: float, *, car_w: int) -> None:
+    def _judge_power_cut(self, flowed_wh: int, took_s: float, *, car_w: int) -> CheckVerdict:
         allowed_w = metered_w_max(max(self._fallback_w, least_limit_w(self._driver)))
         allowed_wh = (allowed_w * took_s + STOPPED_W * ALONE_S) / S_PER_HOUR
         visible_wh = allowed_wh + budget_of(self._driver).meter_step_wh
@@ -540,7 +542,8 @@ class PoweredTests:
         if flowed_wh > visible_wh:
             is_safe = self._site is not None and always_has_room(self._site)
             verdict = CheckVerdict.WARNING if is_safe else CheckVerdict.FAILED
-            text += ": it forgets its limits, so limit it in the device until all outlets fit"
+            text += ": it forgets its limits, so its cars take turns unless their ratings fit"
+            text += ": limit the current in the device, and lower power_w_max"
         elif self._power_w_max * ALONE_S / S_PER_HOUR < 2 * visible_wh:
             verdict = CheckVerdict.SKIPPED
             text += ", but its meter's steps or its fallback power could hide a lost limit"
@@ -550,6 +553,7 @@ class PoweredTests:
         else:
             verdict = CheckVerdict.OK
         self._report.add("power_cut", verdict, text)
+        return verdict
 
     @contextlib.asynccontextmanager
     async def _power_switched_on(self, *, charges_again: bool = False) -> AsyncIterator[None]:

@@ -16,12 +16,12 @@ import msgspec
 from charger_agent.commissioning.outlet_checkup import Checkup
 from charger_agent.commissioning.results import Check, CheckVerdict, OutletCheckup
 from charger_agent.commissioning.side_by_side import SharedChecks
-from charger_agent.devices import DRIVER_NOTE, connect_outlets, new_drivers
+from charger_agent.devices import DRIVER_NOTE, PrefixedNotes, connect_outlets, new_drivers
 from charger_agent.drivers import (
     ChargerDriver,
     SharedParts,
 )
-from charger_agent.drivers.ocpp.learned_quirks import NOTE as QUIRKS_NOTE
+from charger_agent.drivers.ocpp.learned_quirks import NOTE as QUIRKS_NOTE, copy_power_cut_verdicts
 from charger_agent.drivers.ocpp.states.reported_states import NOTE as STATES_NOTE
 from charger_agent.duplicate_outlets import duplicates_in
 from charger_agent.power.grid_connection import connection_parts
@@ -65,7 +65,8 @@ async def check_up(
         clock: The clock for real time and simulated time.
         tell: Called with a message about what the check is waiting for.
         power_cut: Whether to test what stations do after a person has cut their power.
-        journal: The site's journal, with what it has learned about its stations. It is only read.
+        journal: The site's journal, with what it has learned about its stations. Only the results
+            of the test of a power cut are written to it.
         left_alone: The outlets whose devices must not be contacted, each with the reason.
         charging: Those of them whose rated power counts as taken.
 
@@ -112,6 +113,9 @@ async def check_up(
         ]
         tell("connecting to the devices")
         await _run_side_by_side(checkups, trial)
+
+    if power_cut and journal is not None:
+        await copy_power_cut_verdicts(PrefixedNotes(notes), to=PrefixedNotes(journal))
 
     site = settings.new_site()
     connect_outlets(settings, site, drivers)

@@ -78,7 +78,7 @@ def _holding_up(power: SitePower) -> Iterator[tuple[str, str]]:
             continue  # It would wait at any station.
 
         bottleneck = site.allocation.bottleneck(name)
-        if name in site.switched or (outlet.is_unguarded and bottleneck is None):
+        if name in site.switched:
             yield name, name
         if bottleneck is not None:
             yield from ((name, cause) for cause in keeping.intersection(bottleneck.outlets))

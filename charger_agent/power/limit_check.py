@@ -5,6 +5,7 @@ Nothing is enforced here. There are these findings:
 - the settings do not name the phases of an outlet whose rating leaves them open;
 - an outlet or the site has too little power for 6 A on each of the outlet's phases;
 - an outlet's device takes no power limits, so it needs its whole rated power to be free;
+- an outlet's station forgets its limits in a power cut, and its rating would overload the site;
 - an outlet has one phase, which carries less than its rated power;
 - if the agent fails, more energy is lost than the slice that the settings allow to be unpaid;
 - if the agent fails, the outlets' fallback powers together are more than the site may draw.
@@ -24,6 +25,8 @@ from charger_agent.drivers.phases import has_assumed_phases
 from charger_agent.policy import LIVES_PER_SLICE
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import Outlet, Site
+from charger_agent.station_outlet import station_of
+from tangleway.alerts.kinds.outlets import FORGETFUL_TOO_LARGE
 from tangleway.basics.quantity_text import kw_text
 
 
@@ -53,6 +56,9 @@ def unkept_limits(
             yield UnkeptLimit(name, text)
         if text := _too_little_power(outlet, site, drivers[name]):
             yield UnkeptLimit(name, text)
+        station = station_of(drivers[name])
+        if station and station.surely_forgets_limits and site.is_overloaded_by(name):
+            yield UnkeptLimit(name, str(FORGETFUL_TOO_LARGE()), is_exceeded=True)
         if text := _too_short_slice(name, settings, drivers[name]):
             yield UnkeptLimit(name, text)
 

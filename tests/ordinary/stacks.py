@@ -1,5 +1,7 @@
 """Which firmware a generated OCPP station has: EVerest's, MicroOcpp's, or the emulator's own."""
 
+from tangleway.lab.fakes.ocpp_habits import Habit
+
 STACKS = ("everest", "microocpp")
 
 STACK_SHARE = 0.9
@@ -17,3 +19,9 @@ def drawn_stack(chance, driver, *, takes_limits):
     elif driver != "ocpp16":
         stack = "everest"
     return (stack,) * has_stack
+
+
+def keep_limits(station):
+    """Let an emulated MicroOcpp keep its limits in a power cut, as in older pinned plans."""
+    station.habits -= {Habit.NO_LIMITS_UNTIL_BOOT}
+    station.values.pop("Cst_PreBootTransactions", None)

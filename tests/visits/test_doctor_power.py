@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from msgspec.structs import replace
 
 from charger_agent import CheckVerdict, OutletSettings, check_up
 from charger_agent.devices import DRIVER_NOTE
@@ -128,3 +129,37 @@ async def test_doctor_reports_the_saved_fault_of_a_station_that_sends_no_status(
     await journal.note(f"{DRIVER_NOTE}ocpp_states/CP1", json.dumps(saved).encode())
     checks, _ = await checked(site, Mute, journal=journal, prepare=lambda it: it.break_down(1))
     assert (checks["reach"].verdict, checks["reach"].text) == ("failed", "a ground fault")
+
+
+@visit(usual=0, drivers=["ocpp16"])
+async def test_site_remembers_a_failed_power_cut_until_the_station_passes_the_test(site):
+    url, journal = f"ws://127.0.0.1:{free_port()}/ocpp", MemoryJournal()
+    options = {"unit": "A", "resumes": "true", "forgets": "true"}
+    station = KINDS["ocpp1.6"](fake_setup(url, clock=site.clock, power_w=22_080, options=options))
+    station.plug_in(1, 22_080)
+    site.beside(station.run())
+    outlet = OutletSettings(name="1", driver="ocpp16", options={"station": "CP1", "listen": url})
+
+    async def follow(request):
+        if "breaker" in request:
+            station.power_off()
+            await wait(10)
+            station.power_on()
+
+    async def failures(site_w, *, power_cut=False):
+        (found,) = await check_up(
+            charger(outlets=(outlet,), site_power_w=site_w),
+            site.clock,
+            tell=lambda text: site.beside(follow(text)),
+            power_cut=power_cut,
+            journal=journal,
+        )
+        return [each.text for each in found.checks if each.verdict is CheckVerdict.FAILED]
+
+    await failures(22_000, power_cut=True)
+    (text,) = await failures(11_000)
+    assert "limit the current in the device, lower power_w_max" in text
+
+    station.options = replace(station.options, resumes=False)
+    await failures(22_000, power_cut=True)
+    assert await failures(11_000) == []

@@ -160,13 +160,13 @@ async def test_cars_take_turns_at_a_station_without_a_default_profile(site):
 
 @pytest.mark.parametrize(
     ("habits", "after_a_minute"),
-    [("no_default", "car-held-up"), ("no_profiles", "station-without-limits")],
+    [("no_default", "station-loses-limits"), ("no_profiles", "station-without-limits")],
 )
 @visit(usual=4, drivers=["ocpp16"])
-async def test_fact_about_the_firmware_is_only_a_warning_while_no_car_waits(
+async def test_fact_about_the_firmware_is_only_a_warning_while_a_car_waits_for_its_turn(
     site, habits, after_a_minute
 ):
-    """At a station without any limits, only a long wait counts: see `test_charging_outcomes`."""
+    """A fair turn is no alert. Without any limits, a long wait is: see `test_charging_outcomes`."""
     await site.charger(kw=11, outlets=2, site_kw=11, habit=having(habits))
     await arrive(site, 1)
     await wait(2 * MINUTE)

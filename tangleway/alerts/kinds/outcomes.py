@@ -78,7 +78,13 @@ LOSES_LIMITS = AlertKind(
     meaning="After a power cut, the station may give its whole rating until it reaches the site.",
     steps="Update its firmware. Or limit the current in the device, lower `power_w_max`, and"
     " restart the site; this warning then stays unless the site has power for the whole ratings"
-    " of all outlets.",
+    " of all outlets. If you have set the station not to resume a charge, run"
+    " `tangleway doctor charger --power-cut`: a passed test ends the turns.",
+)
+FORGETS_LIMITS = LOSES_LIMITS.worded(
+    "station {station!r} forgets its limits in a power cut, so cars at such outlets take turns"
+    " unless their whole ratings fit",
+    LOSES_LIMITS.remedy,
 )
 
 PROFILE_CONFLICT = AlertKind(
@@ -108,8 +114,8 @@ CAR_HELD_UP = AlertKind(
     cause="a paid car is waiting, because {fact}",
     remedy="{remedy}",
     meaning="A station cannot be limited reliably, so a car gets no power although the site could"
-    " share it. At a station that takes no limits at all, a wait counts after ten minutes. This"
-    " becomes a warning again when no car waits.",
+    " share it. At a station that takes no limits at all, a wait counts after ten minutes. A fair"
+    " turn does not count. This becomes a warning again when no car waits.",
     steps="To serve the waiting car now, stop another charge. For a lasting fix, do what the text"
     " says about the station.",
 )

@@ -73,8 +73,13 @@ OUTLET_TOO_LARGE = AlertKind(
     cause="its station cannot be limited, and its rating is more than the site has, so it is not"
     " sold",
     remedy="limit the current in the device, lower power_w_max, and restart the site",
-    meaning="The site can only switch this outlet on or off, and its full power would overload the"
-    " connection.",
+    meaning="The site can only switch this outlet on or off, or a power cut lifts its limits, and"
+    " its full power would overload the connection.",
+)
+FORGETFUL_TOO_LARGE = OUTLET_TOO_LARGE.worded(
+    "its station forgets its limits in a power cut, and its rating is more than the site has, so it"
+    " begins no new sale",
+    OUTLET_TOO_LARGE.remedy,
 )
 
 UNSOLD_POWER = AlertKind(

@@ -33,6 +33,7 @@ from tests.ordinary.nights.agents import GARAGE_AT, start_agents
 from tests.ordinary.nights.bay import AMPERE_W, HEAT_H, Bay
 from tests.ordinary.nights.plan import FEES_PER_KWH, FREE_IDLE_H, TAX, time_of_day
 from tests.ordinary.nights.shortcuts import SLICE_WH, STEADY_S, cheap_night, pace_meter_values
+from tests.ordinary.stacks import keep_limits
 from tests.support.drivers.setups import fake_setup
 from tests.support.processes.fake_station import KINDS
 from tests.support.processes.kiosk_at_the_mill import new_card
@@ -292,6 +293,8 @@ class Garage:
             options={"connectors": "1", "unit": "A", "habits": habits},
         )
         bay = Bay(KINDS[PROTOCOLS[self.night.driver]](setup), self.hour)
+        if not self.night.forgets_limits:
+            keep_limits(bay.station)
         bay.station.link.sent_frames = deque(maxlen=5)
         if not self._is_exact:
             pace_meter_values(self, bay)

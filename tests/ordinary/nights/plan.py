@@ -149,6 +149,8 @@ class Night:
     seed: int = 0
     habits: dict = field(default_factory=dict)
     """The habits of some stations, by outlet."""
+    forgets_limits: bool = False
+    """Whether MicroOcpp forgets its limits in a power cut. It does not in older pinned nights."""
 
     def market(self, hour):
         return round(MARKET[hour % 24] * Random(f"{self.seed}/{hour}").uniform(0.9, 1.1), 2)
@@ -188,6 +190,7 @@ def generated_night(seed, *, has_plain_stations=False):
         outlet_a=dice.choice([16, 16, 32]),
         driver=dice.choice(["ocpp16", "ocpp16", "ocpp201"]),
         seed=seed,
+        forgets_limits=True,
     )
     if not has_plain_stations:
         night.habits = dict(_station_habits(dice, night))

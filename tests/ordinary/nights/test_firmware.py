@@ -17,6 +17,8 @@ pytestmark = pytest.mark.heavy
 def test_charge_deferred_to_cheap_hours_survives_a_site_restart(driver, stack):
     stay = Stay(1, "visitor", 24.5, 30.1, 10, ready=30, named_kwh=10)
     night = Night([stay], [Outage(24.8, "restart", 2)], driver=driver, habits={1: (stack,)})
+    night.forgets_limits = True
+    night.outlets = 3
     outcomes = play(night)
 
     assert failures(night, outcomes) == [], outcomes[stay].lines

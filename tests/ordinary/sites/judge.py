@@ -97,7 +97,9 @@ def _starved_cars(plan, record):
         if visit.is_running and unlimited and takes_turns and gets_power:
             continue
         told = f"row: {rows[stay.outlet].text}; page: {visit.page}"
-        if not visit.is_running and may_end(plan, stay) and gets_power:
+        if visit.is_running and gets_power and _waits_for_turn(plan, record, stay.outlet, for_s):
+            yield Accepted("takes turns", stay.outlet, told)
+        elif not visit.is_running and may_end(plan, stay) and gets_power:
             yield Accepted("pays again", stay.outlet, told)
         elif visit.was_replugged and gets_power and is_stuck(plan, record, stay.outlet, at_s):
             yield Accepted("plugs in again", stay.outlet, told)
@@ -106,6 +108,15 @@ def _starved_cars(plan, record):
         else:
             cause = "low power" if mean_a >= 1 else "no power"
             yield Failure(cause, stay.outlet, f"{mean_a:.1f} of {fair_a:.1f} A; {told}")
+
+
+def _waits_for_turn(plan, record, outlet, for_s):
+    """Return whether other stations that forget their limits have left no room for its rating."""
+    at_s = _judged_s(plan)
+    others = [each for each in plan.devices if plan.forgets_limits(each) and each != outlet]
+    charging = [each for each in others if any(record.traces[each].powers_w(at_s - for_s, at_s))]
+    has_room = (len(charging) + 1) * plan.outlet_a <= plan.site_a
+    return plan.forgets_limits(outlet) and not has_room
 
 
 def _starved_in_troubles(plan, record):
@@ -172,7 +183,7 @@ def _alerts(plan, record):
             plan.has(outlet, "no limits") or has_overloaded_twice(plan, record, outlet)
         ):
             yield Failure("alert", outlet, row.alert)
-    unlimited = {f"CP{plan.station_of(it)}" for it in plan.devices if plan.has(it, "no limits")}
+    unlimited = {f"CP{plan.station_of(it)}" for it in plan.devices if plan.needs_rating(it)}
     for text in record.other_alerts:
         if text.partition(":")[0] not in unlimited or "limit" not in text:
             yield Failure("alert", 0, text)

@@ -84,7 +84,7 @@ def _lasting(plan, outlet, kinds, at_s):
 def _is_unavoidable(plan, amperes, at_s):
     """Return whether an excess is hidden, or devices that nothing stops are too much alone."""
     drawing = {outlet: each_a for outlet, each_a in amperes.items() if each_a}
-    if any(_exceeds_unseen(plan, outlet, at_s) for outlet in drawing):
+    if any(_exceeds_unseen(plan, it, at_s) or _is_first_cut(plan, it, at_s) for it in drawing):
         return True
     kinds = (WELDED,) if plan.is_ocpp else (WELDED, *OF_LIMITS)  # A station ends its transaction.
     unstoppable = [outlet for outlet in drawing if _lasting(plan, outlet, kinds, at_s)]
@@ -102,6 +102,14 @@ def _exceeds_unseen(plan, outlet, at_s):
     )
     cars = [each for each in plan.stays if each.outlet == outlet and each.comes_s <= at_s]
     return is_deaf or any(each.more_a > 0 or each.more_percent > 0 for each in cars[-1:])
+
+
+def _is_first_cut(plan, outlet, at_s):
+    """Return whether an unknown firmware is without its limits for the first time."""
+    if outlet not in plan.devices or not _lasting(plan, outlet, OUTAGES, at_s):
+        return False
+    cuts = [each for each in plan.troubles_at(outlet, "reboot") if each.ends_s <= at_s]
+    return plan.forgets_limits(outlet) and plan.has(outlet, "other make") and len(cuts) == 1
 
 
 def _has_lost_limit(plan, record, outlet, at_s):

@@ -187,6 +187,15 @@ class Plan(Brief):
         late_s = self.sample_s if self.has(outlet, "dates interval start") else 0
         return device.reads_s + device.lag_s + late_s
 
+    def forgets_limits(self, outlet):
+        """Return whether an outlet takes limits, and its firmware forgets them in a power cut."""
+        keeps_or_has_none = self.has(outlet, "keeps limits") or self.has(outlet, "no limits")
+        return self.driver == "ocpp16" and self.has(outlet, "microocpp") and not keeps_or_has_none
+
+    def needs_rating(self, outlet):
+        """Return whether an outlet's car may have to wait for a turn, whatever its share is."""
+        return self.has(outlet, "no limits") or self.forgets_limits(outlet)
+
     def starts_once(self, outlet):
         return self.driver == "everest" or self.has(outlet, "everest")
 
@@ -286,6 +295,8 @@ def _add_stacks(plan, chance):
         stack = drawn_stack(chance, plan.driver, takes_limits="no limits" not in device.habits)
         if not device.is_second and set(device.habits) <= {"no limits"}:
             device.habits += stack
+    if any(map(plan.forgets_limits, plan.devices)):  # Otherwise the site would not sell them.
+        plan.site_a = max(plan.site_a, plan.outlet_a + 1)
 
 
 def _stays(outlet, chance):

@@ -97,7 +97,7 @@ def _passing_alerts(plan, record, outlet):
 
 def _passing_site_alerts(plan, record):
     """The same for alerts about no outlet, such as those about a station or the node."""
-    unlimited = {f"CP{plan.station_of(it)}" for it in plan.devices if plan.has(it, "no limits")}
+    unlimited = {f"CP{plan.station_of(it)}" for it in plan.devices if plan.needs_rating(it)}
     for at_s, texts in record.earlier_alerts.items():
         if at_s < plan.story_s + plan.heals_s and not _lasts(plan.troubles, at_s, more_s=ALERT_S):
             for text in texts:

@@ -247,7 +247,7 @@ class Stage:
         here = [each for each in self.plan.stays if not each.leaves_s]
         paid = [each for each in here if visits[each].has_paid]
         starved = [each for each in paid if self._is_starved(each)]
-        has_no_limits = any(self.plan.has(each, "no limits") for each in self.bays)
+        has_no_limits = any(map(self.plan.needs_rating, self.bays))
         for stay in here:
             if stay not in (starved if starved or has_no_limits else paid):
                 self._leave(stay)

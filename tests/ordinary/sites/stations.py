@@ -1,6 +1,7 @@
 """The product's OCPP emulator with slow meters, passing troubles and the habits of other makes."""
 
 from collections import deque
+from unittest.mock import patch
 
 from tangleway.lab.fakes.ocpp_habits import Habit
 from tangleway.lab.fakes.ocpp_link import QueuedCall
@@ -8,6 +9,7 @@ from tangleway.lab.fakes.ocpp_profiles import TX_DEFAULT, Profile
 from tangleway.lab.fakes.ocpp_station import FakeConnector
 from tests.ordinary.sites.cable import Bay, story_s
 from tests.ordinary.sites.record import Form
+from tests.ordinary.stacks import keep_limits
 from tests.support.drivers.setups import fake_setup
 from tests.support.processes.fake_station import KINDS
 from tests.visits.stage import PROTOCOLS
@@ -223,12 +225,21 @@ class FullWhileIgnoring:
 
 
 class OtherMake:
-    """It behaves like EVerest, but the site cannot know that from its settings."""
+    """It behaves like EVerest or MicroOcpp, but the site cannot know that from its settings."""
 
     def __init__(self, setup):
         super().__init__(setup)
         self.habits -= {Habit.JAMS_WHEN_REOPENED}
         self.values = {key: value for key, value in self.values.items() if "Ciphers" not in key}
+        self.values.pop("Cst_PreBootTransactions", None)
+
+
+class KeepsLimits:
+    """It behaves like MicroOcpp, but keeps its limits in a power cut, as pinned plans need."""
+
+    def __init__(self, setup):
+        super().__init__(setup)
+        keep_limits(self)
 
 
 class NamesNoFault:
@@ -289,6 +300,7 @@ HABITS = {
     "everest": emulated("everest", resumes="false"),
     "refuses after boot": emulated("refuses_after_boot"),
     "other make": OtherMake,
+    "keeps limits": KeepsLimits,
     "starts_once is set": emulated(""),
     "microocpp": emulated("microocpp", resumes="true"),
 }
@@ -375,6 +387,7 @@ class StationBay(Bay):
             link._queue.clear()
             link._queue.extend(first)
         elif trouble.kind == "reboot":
-            self.station.power_on()
+            with patch.object(link, "restore"):  # Its network may come back later.
+                self.station.power_on()
         if trouble.kind in {"link down", "messages lost", "reboot"}:
             link.cut() if self.is_cut_off else link.restore()

@@ -132,7 +132,7 @@ def with_limits(plan, seed):
     if has["circuit"]:
         supply.circuit = tuple(plan.devices)[: chance.randint(2, len(plan.devices))]
         supply.circuit_a = math.ceil(plan.site_a * len(supply.circuit) / len(plan.devices))
-        if any(plan.has(each, "no limits") for each in plan.devices):
+        if any(map(plan.needs_rating, plan.devices)):
             supply.circuit_a = plan.site_a  # An installer would not connect it otherwise.
     return supplied(plan, supply)
 

@@ -18,7 +18,7 @@ DEVICES = {
     "OCPP 1.6": ("ocpp16", (), 0),
     "takes turns": ("ocpp16", ("microocpp",), 0),
     "no limit below 6 A": ("ocpp16", ("least 6 A",), 6),
-    "wallbox": ("keba", (), 0),
+    "wallbox": ("alfen", (), 0),
     "OCPP 2": ("ocpp201", (), 0),
     "EVerest, OCPP 1.6": ("ocpp16", ("everest",), 0),
     "EVerest, OCPP 2": ("ocpp201", ("everest",), 0),

@@ -22,7 +22,10 @@ def starved_cars(plan, record, *, is_excused):
     """
     if any(plan.has(each, "no limits") for each in plan.devices):
         return  # Such a station takes turns with the others.
+    forgetful = [each for each in plan.devices if plan.forgets_limits(each)]
     for stay in plan.stays:
+        if stay.outlet in forgetful and len(forgetful) * plan.outlet_a > plan.site_a:
+            continue  # So do stations that forget their limits, with each other.
         for trouble, from_s in _windows(plan, record, stay):
             due_a = _equal_share_a(plan, from_s)
             energy_wh = record.traces[stay.outlet].between_wh(from_s, from_s + WINDOW_S)

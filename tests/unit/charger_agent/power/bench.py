@@ -62,7 +62,7 @@ class Wallbox:
 
 class Station(Wallbox):
     runs_alone = is_online = limits_guests = True
-    has_guest = is_unguarded = withholds_power = False
+    has_guest = is_unguarded = surely_forgets_limits = withholds_power = False
     has_unsold_transaction = starts_once = has_station_fault = False
     load = stepped_down_w = None
 
