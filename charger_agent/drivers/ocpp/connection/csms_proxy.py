@@ -20,6 +20,7 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import ClassVar, Protocol
 from urllib.parse import quote
 
@@ -38,6 +39,7 @@ from charger_agent.drivers.ocpp.connection.tolerant_reading import read_as_meant
 from charger_agent.drivers.ocpp.connection.wire import (
     FRAME_SIZE_MAX,
     Answer,
+    Ask,
     Handler,
     StationConnection,
     StationLink,
@@ -426,9 +428,13 @@ class CsmsProxy(ABC):
         """Return the version for a station's new connection, see `Forwarder.choose_dialect`."""
         return await self._forwarder.choose_dialect(offered)
 
-    async def run(self) -> None:
-        """Keep the connection open while the station is online."""
-        await self._forwarder.run(self._forward_to_station)
+    async def run(self, send: Ask) -> None:
+        """Keep the connection open while the station is online.
+
+        Args:
+            send: Passes a request of the back end to the station.
+        """
+        await self._forwarder.run(partial(self._forward_to_station, send=send))
 
     async def ask(self, message: ForwardedMessage) -> Payload | None:
         """Send a message to the back end and return its answer, or None if none arrives in time."""
@@ -469,16 +475,15 @@ class CsmsProxy(ABC):
         boot = [("BootNotification", self._boot_message)] if self._boot_message else []
         return [*boot, *(("StatusNotification", state) for state in self._states.values())]
 
-    async def _forward_to_station(self, call: Call) -> Payload:
+    async def _forward_to_station(self, call: Call, *, send: Ask) -> Payload:
         """Forward a request of the back end to the station, if that is allowed."""
-        station = self._station
         if self._options.forward_read_only:
             raise CallRefusedError(
                 "this back end may only read: set forward_read_only = false to allow commands",
                 fault=Fault.UNSUPPORTED_ACTION,
             )
-        check_request(station.dialect, call.action, call.payload)
+        check_request(self._station.dialect, call.action, call.payload)
         try:
-            return await station.call(call.action, self.translate_for_station(dict(call.payload)))
+            return await send(call.action, self.translate_for_station(dict(call.payload)))
         except (DriverError, DriverRefusedError) as error:
             raise CallRefusedError(str(error), fault=Fault.INTERNAL) from error

@@ -142,6 +142,10 @@ class StationProfiles:
             Dated.BY_US: self._clock.now_us(),
         }.get(way.dated)
 
+    def in_unit(self, connector: Connector, power_w: int, unit: str) -> float:
+        """Return a power as a limit that the station accepts, in `A` or `W`."""
+        return _in_unit(connector, power_w, unit=unit, least_a=self._quirks.known.least_a)
+
     def lasting_profile(
         self, connector: Connector, power_w: int, way: LimitWay, *, least_a: int = 0
     ) -> ChargingProfile:

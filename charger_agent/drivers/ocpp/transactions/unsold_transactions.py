@@ -293,7 +293,7 @@ class UnsoldTransactions:
                 if connector.transaction is None and not connector.is_awaited:
                     connector.possible_limits.clear()
                 if had_customer:
-                    self._station.limits.defaults.end_guest(connector)
+                    self._station.limits.end_guest(connector)
 
 
 async def start_instead_of_unpaid(station: _Station, connector: Connector) -> None:

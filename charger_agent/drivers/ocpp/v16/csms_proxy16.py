@@ -11,7 +11,7 @@ from charger_agent.drivers.ocpp.connection.csms_proxy import (
     TransactionJudge,
 )
 from charger_agent.drivers.ocpp.connection.payloads import Payload
-from charger_agent.drivers.ocpp.connection.wire import StationConnection
+from charger_agent.drivers.ocpp.connection.wire import Ask, StationConnection
 from charger_agent.drivers.ocpp.options import OcppOptions
 from charger_agent.drivers.ocpp.transactions.id_tokens import is_ours
 from tangleway.runtime import JournalNotes
@@ -37,11 +37,11 @@ class CsmsProxy16(CsmsProxy):
         self._saved_ids = JournalNotes(notes, f"{self._prefix}ids/", int)
         self._their_ids: dict[int, int] = {}
 
-    async def run(self) -> None:
+    async def run(self, send: Ask) -> None:
         """Keep the connection open while the station is online."""
         saved = {int(key): each for key, each in (await self._saved_ids.all()).items()}
         self._their_ids = dict(sorted(saved.items())) | self._their_ids
-        await super().run()
+        await super().run(send)
 
     async def decide(self, message: ForwardedMessage, own: Payload) -> Payload | None:
         """Let the back end decide on messages with RFID tags that do not belong to Tangleway."""

@@ -125,7 +125,7 @@ async def test_upstream_csms_still_authorises_and_tracks_its_own_customers() -> 
 
 
 async def test_upstream_customers_get_our_limit_as_the_default_profile() -> None:
-    """The back end's own TxProfile therefore takes precedence."""
+    """The back end's own TxProfile can therefore lower it."""
     async with (
         their_back_end() as (_, url),
         open_driver(forward=url) as charger,
