@@ -11,6 +11,7 @@ from typing import Self, TypeAlias
 
 import msgspec
 
+from charger_agent.devices import PrefixedNotes
 from charger_agent.drivers.loading import DRIVERS
 from charger_agent.drivers.modbus.register_map import ChargerMap
 from charger_agent.settings import ChargerSettings, OutletSettings
@@ -26,6 +27,9 @@ NOTE = "outlet sockets"
 
 ADDRESS_OPTIONS = ("station", "address", "broker", "base_topic", "topic", "evse_manager", "serial")
 """The options that say where a device is. All but `serial` can change while it keeps its car."""
+
+STATION_DRIVERS = frozenset({"ocpp16", "ocpp201"})
+"""The drivers whose address is a station's identity."""
 
 SOCKET_OPTIONS = {"connector": 1, "loadpoint": 1, "unit": None, "serial": None}
 """The options that tell sockets apart, with their defaults."""
@@ -146,6 +150,7 @@ class OutletChanges:
         if displaced.keys() - saved.displaced.keys():
             self._saved = _Saved(sockets=self._now, displaced=displaced, displaced_at_us=now_us)
 
+        await self._follow_renamed_stations(journal)
         if self._saved != saved:
             others = (
                 name
@@ -154,6 +159,17 @@ class OutletChanges:
             )
             cars = dict.fromkeys(OCCUPANCY_NOTE + name for name in others)
             await journal.note_all(notes.change("", self._saved) | cars)
+
+    async def _follow_renamed_stations(self, journal: Journal) -> None:
+        before = self._before or {}
+        in_use = {each.address for each in self._now.values()}
+        for name, socket in self._now.items():
+            is_moved = socket.driver in STATION_DRIVERS and self.has_new_address(name)
+            is_same = not has_other_socket(name, before=before, now=self._now)
+            if is_moved and is_same and before[name].address not in in_use:
+                from charger_agent.drivers.ocpp.renaming import rename_station  # A slow import.
+
+                await rename_station(PrefixedNotes(journal), before[name].address, socket.address)
 
     @property
     def sold(self) -> list[str]:

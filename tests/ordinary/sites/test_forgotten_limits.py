@@ -34,7 +34,7 @@ def test_microocpp_stations_take_turns_so_that_a_power_cut_overloads_nothing():
     record = play(plan)
     assert highest_a(record, 0, 590) == 32
     assert {each.cause for each in findings(plan, record)} == {"takes turns"}
-    assert not any("waiting" in each for each in record.earlier_alerts[180])
+    assert record.earlier_alerts[180] == []
 
 
 @pytest.mark.parametrize(("habits", "first_a"), slow_after(1, [(UNKNOWN, 64), ((), 32)]))
@@ -45,7 +45,7 @@ def test_register_that_rose_too_much_across_a_boot_is_remembered_across_a_restar
     plan = site("ocpp16", *stays, troubles=troubles, outlet_a=32, site_a=32, habits=habits, for_s=9)
     record = play(plan)
     assert [highest_a(record, 240, 400), highest_a(record, 600, 750)] == [first_a, 32]
-    assert ("forgets its limits" in str(record.earlier_alerts[540])) is bool(habits)
+    assert ("take turns" in str(record.shown[540])) is bool(habits)
 
 
 @pytest.mark.alerts("outlet-too-large")

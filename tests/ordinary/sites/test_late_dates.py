@@ -6,7 +6,8 @@ import pytest
 
 from tests.ordinary.sites import stations
 from tests.ordinary.sites.one_driver import play
-from tests.ordinary.sites.plan import PRICE, Device, Plan
+from tests.ordinary.sites.plan import PRICE, Device, Plan, Stay
+from tests.ordinary.sites.scripted import played_rightly, site
 from tests.support.shares import slow_after
 from tests.visits.virtual_time import wait
 
@@ -58,6 +59,13 @@ def test_power_is_steady_with_short_limits_and_values_that_are_a_minute_old(driv
     device = Device(habits=("dates interval start", *habits))
     with patch.dict(stations.HABITS, {"dates events": DatesEvents}):
         play(steps, driver, plan=Plan(driver, 16, 32, {1: device}, sample_s=60), limit_valid_s=60)
+
+
+def test_requested_values_between_late_ones_never_make_a_charging_car_look_idle():
+    plan = site("ocpp16", Stay(1, 0), for_s=700, habits=("dates interval start",))
+    plan.sample_s = 60
+    shown = played_rightly(plan).shown
+    assert {rows[1].text.partition(",")[0] for rows in shown.values()} == {"charging"}
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "ocpp201"]))

@@ -106,6 +106,7 @@ class LimitEffects:
         self._disagreed_since_us = 0  # the start of what the present search is for
         self._comparison: _Comparison | None = None
         self._has_failed_again = False  # whether the usual way has failed its second test
+        self._has_ended_trial = False  # whether a resting car has ended one without a result
         self._reached_w = 0  # the latest limit that the car has used in full
         self._load: OutletLoad | None = None
         self._load_changed_us = 0  # when a value last differed from the one before
@@ -122,7 +123,8 @@ class LimitEffects:
     def is_settled(self) -> bool:
         """Whether `check` has nothing to do until the station's next message."""
         has_seen_resume = self._seen_resume_us == self._connector.state.resumed_at_us
-        return has_seen_resume and not (self.needs_values or self._may_lack_higher_limit)
+        has_work = self.needs_values or self._may_lack_higher_limit or self._is_trial_open
+        return has_seen_resume and not has_work
 
     @property
     def is_start_delayed(self) -> bool:
@@ -172,6 +174,8 @@ class LimitEffects:
             await self._correct_excess()
         elif self._detect_withheld_power():
             await self._send_in_next_way(is_excess=False)
+        elif self._is_trial_open:
+            await self._end_open_trial()
         elif self._may_lack_higher_limit:
             await self._repeat_unanswered_rise()
         elif self._is_repeat_due:
@@ -319,6 +323,21 @@ class LimitEffects:
         if known.is_way_proven and not (self._comparison or self._disagreed_since_us):
             withheld_s = max(withheld_s, DELAY_MAX_S)  # Its way has worked, so it may be late.
         return seen_us - since_us > withheld_s * US_PER_S
+
+    @property
+    def _is_trial_open(self) -> bool:
+        """Whether another way is being tried for a car that rests, and so shows no result."""
+        connector = self._connector
+        is_tried = connector.session.trial_way is not None and not self._has_ended_trial
+        return is_tried and connector.is_car_resting
+
+    async def _end_open_trial(self) -> None:
+        """Return to the station's own way, once: if that fails again, the other one stays."""
+        self._has_ended_trial = True
+        self._exceeded_w = None
+        self._disagreed_since_us = 0
+        self._connector.session.tried_ways.clear()
+        await self._limits.send_in_way(self._connector, self._limits.profiles.way)
 
     @property
     def _may_lack_higher_limit(self) -> bool:

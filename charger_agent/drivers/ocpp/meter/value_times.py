@@ -36,6 +36,7 @@ class ValueTimes:
         self._arrived_s = 0.0
         self._delay_s = 0.0
         self._longest_s = 0.0  # between two values that were not requested
+        self._is_asked_for = False  # whether the latest value was requested
         self._awaited_since_s: float | None = None
         self.measured_s = 0.0
         """When the latest value was measured. [simulated s]"""
@@ -59,6 +60,8 @@ class ValueTimes:
 
         # A queue arrives faster than it was written. A date that stands still is no clock's.
         is_live = step_s > LATE_S and (abs(step_s - dated_step_s) <= LATE_S or dated_step_s <= 0)
+        # Some stations date periodic values an interval early, but not those that are requested.
+        is_live |= self._is_asked_for and LATE_S < step_s <= self._longest_s + LATE_S
         return 0.0 if is_live or delay_s < QUEUED_S else delay_s
 
     def lateness_s(self, dated_us: int | None) -> float:
@@ -77,6 +80,7 @@ class ValueTimes:
         step_s = self._now_s - self._arrived_s
         if not (sample.is_asked_for or delay_s) and LATE_S < step_s <= SILENT_S:
             self._longest_s = max(self._longest_s, step_s)
+        self._is_asked_for = sample.is_asked_for
         self._store(sample.measured_at_us, delay_s=delay_s, is_idle=is_idle)
 
     def _store(self, dated_us: int | None, *, delay_s: float, is_idle: bool) -> None:
