@@ -48,6 +48,7 @@ from charger_agent.settings import ChargerSettings
 from charger_agent.station_outlet import OutletLoad, station_of
 from ledger_core import TanglewayError, UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_S, ceil_div
+from tangleway.devices.delays import CAR_FOLLOWS_S, NEXT_VALUE_S, USUAL_EFFECT_S
 from tangleway.negotiation import StopReason
 from tangleway.runtime import (
     Clock,
@@ -72,11 +73,11 @@ INTERVAL_MAX_S = 10.0
 """The longest acceptable interval between two values of a meter: with a longer one, too much unpaid
 energy may flow before it is noticed. [s]"""
 
-REACTION_MAX_S = 15.0
+REACTION_MAX_S = USUAL_EFFECT_S
 """Longest acceptable time until the power follows a new limit: a car has 5 s to follow a new
 current (IEC 61851), and the device and its connection need some time, too. [s]"""
 
-RAMP_S = 5.0
+RAMP_S = CAR_FOLLOWS_S
 """How long a car takes to reach the current that it is offered. [simulated s]"""
 
 PAUSE_S = 5.0
@@ -99,7 +100,7 @@ STOPPED_W = 500
 """The power up to which a car counts as stopped: a power that is calculated from the register only
 approaches 0. [W]"""
 
-RARE_VALUE_S = 65.0
+RARE_VALUE_S = NEXT_VALUE_S
 """How long a station that runs a session alone may take for its next meter value. [s]"""
 
 # How long to wait for a power cut, how long the station then gets no answer, and how long it may

@@ -7,12 +7,13 @@ refuses impossible values, and `_Backlog` passes the rest on no faster than powe
 
 from charger_agent.errors import DriverImplausibleError
 from ledger_core.units import S_PER_HOUR, ceil_div
+from tangleway.devices.delays import TWO_VALUES_S
 from tangleway.runtime import ServiceTime
 
 COARSE_WH = 100
 """Largest step of an energy register that can still be used for billing. [Wh]"""
 
-FROZEN_S = 150.0
+FROZEN_S = TWO_VALUES_S
 """A register that has stood still for longer, and then rises by more than a step, is catching up.
 [simulated s]"""
 

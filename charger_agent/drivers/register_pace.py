@@ -3,8 +3,9 @@
 import math
 
 from ledger_core.units import S_PER_HOUR
+from tangleway.devices.delays import NEXT_VALUE_S
 
-LATE_S = 65.0
+LATE_S = NEXT_VALUE_S
 """The longest time between two steps of a register, and by which a power value may lag. [s]"""
 
 MEAN_S = 10.0

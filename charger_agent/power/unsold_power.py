@@ -11,9 +11,10 @@ from charger_agent.outlet_meter import FLOWS_W
 from charger_agent.station_outlet import OutletLoad
 from tangleway.alerts.kinds.outlets import UNSOLD_POWER
 from tangleway.alerts.problem import Problem
+from tangleway.devices.delays import NEXT_VALUE_S
 from tangleway.runtime import DevicePorts
 
-LATE_VALUE_S = 65.0
+LATE_VALUE_S = NEXT_VALUE_S
 """The longest time after which a meter shows a change. [real s]"""
 
 READ_INTERVAL_S = 10.0

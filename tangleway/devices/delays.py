@@ -15,6 +15,9 @@ VALUE_LAG_MAX_S = 30.0
 VALUE_INTERVAL_MAX_S = 60.0
 """The longest interval between two values of a healthy meter. [s]"""
 
+TRANSPORT_S = 5.0
+"""How long a value may take from its device to the site. [s]"""
+
 USUAL_EFFECT_S = USUAL_LIMIT_DELAY_S + CAR_FOLLOWS_S
 """How long it usually takes until the power follows a limit. [s]"""
 
@@ -23,3 +26,9 @@ EFFECT_SHOWN_MAX_S = LIMIT_DELAY_MAX_S + CAR_FOLLOWS_S + VALUE_LAG_MAX_S
 
 VALUE_AGE_S = VALUE_INTERVAL_MAX_S + VALUE_LAG_MAX_S
 """How old a healthy meter's latest value may be. [s]"""
+
+NEXT_VALUE_S = VALUE_INTERVAL_MAX_S + TRANSPORT_S
+"""How long to wait for a healthy meter's next value. [s]"""
+
+TWO_VALUES_S = VALUE_AGE_S + VALUE_INTERVAL_MAX_S
+"""How long it may take until two values of a healthy meter have shown a change. [s]"""

@@ -3,6 +3,7 @@
 from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.ocpp.connection.payloads import CLOCK_UNTIL_US
 from ledger_core.units import US_PER_S
+from tangleway.devices.delays import VALUE_INTERVAL_MAX_S
 
 AGREE_US = 2 * US_PER_S
 """Times in two messages count as equal if they differ by no more than this. Stations send whole
@@ -12,7 +13,7 @@ APART_US = US_PER_S
 """Two messages prove that the station's clock was changed only if at least this time is between
 them, because queued messages arrive all at once. [µs]"""
 
-USUAL_INTERVAL_S = 60.0
+USUAL_INTERVAL_S = VALUE_INTERVAL_MAX_S
 """Some stations send a meter value once a minute, whatever interval is set. [real s]"""
 
 

@@ -11,25 +11,32 @@ from charger_agent.drivers.ocpp.limits.station_profiles import LimitedStation
 from charger_agent.station_outlet import OutletLoad
 from ledger_core.units import US_PER_S
 from tangleway.alerts.kinds.outcomes import EXCEEDS_LIMITS, WITHHOLDS_POWER
+from tangleway.devices.delays import (
+    EFFECT_SHOWN_MAX_S,
+    LIMIT_DELAY_MAX_S,
+    USUAL_EFFECT_S,
+    USUAL_LIMIT_DELAY_S,
+    VALUE_LAG_MAX_S,
+)
 from tangleway.runtime import DriverFaultedError
 
-DISAGREES_S = 10.0
+DISAGREES_S = USUAL_LIMIT_DELAY_S
 """How long a meter must disagree with a limit until the limit is sent in the next way. [real s]"""
 
-PAUSE_IGNORED_S = 80.0
+PAUSE_IGNORED_S = EFFECT_SHOWN_MAX_S
 """A station whose register still rises this long after a pause counts as faulty: a limit may act
 45 s late, and be reported later still. [real s]"""
 
-DELAY_MAX_S = 60.0
+DELAY_MAX_S = LIMIT_DELAY_MAX_S + USUAL_EFFECT_S
 """The longest delay of a limit's effect to wait for before another way is tried. [real s]"""
 
-COMPARED_S = 30.0
+COMPARED_S = VALUE_LAG_MAX_S
 """How long the usual way must work, beyond the delay that was seen, to pass its test. [real s]"""
 
 SEND_AGAIN_S = 240.0
 """The interval at which a limit is repeated after no way has had an effect. [real s]"""
 
-RESUMED_S = 30.0
+RESUMED_S = VALUE_LAG_MAX_S
 """An excess that begins this soon after the power shows a limit that was lost then. [real s]"""
 
 START_DELAY_S = 660.0

@@ -3,8 +3,9 @@
 from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.ocpp.meter.samples import Sample
 from ledger_core.units import US_PER_S
+from tangleway.devices.delays import VALUE_INTERVAL_MAX_S
 
-INTERVAL_MAX_S = 60.0
+INTERVAL_MAX_S = VALUE_INTERVAL_MAX_S
 """The longest time that the driver waits for a value before it requests one. Some stations always
 measure once a minute, whatever interval is set."""
 

@@ -15,6 +15,7 @@ from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.limits.limit_effects import LimitEffects
 from charger_agent.drivers.ocpp.station import Station
 from ledger_core.units import S_PER_HOUR, US_PER_S
+from tangleway.devices.delays import CAR_FOLLOWS_S
 from tangleway.runtime import DriverRefusedError, DriverSilentError
 
 TRIGGER_S = 2.0
@@ -25,7 +26,7 @@ FRESH_S = 3.0
 """How old a meter value may be when it is needed exactly: outside of sales, as in a checkup, and
 when the agreed energy is almost reached. [simulated s]"""
 
-FOLLOW_S = 5.0
+FOLLOW_S = CAR_FOLLOWS_S
 """How long after a new limit a meter value is requested: a car has this long to follow it (IEC
 61851). [real s]"""
 
