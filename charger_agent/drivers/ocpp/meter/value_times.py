@@ -38,6 +38,7 @@ class ValueTimes:
         self._delay_s = 0.0
         self._longest_s = 0.0  # between two values that were not requested
         self._is_asked_for = False  # whether the latest value was requested
+        self._has_overtaken = False  # whether an older, periodic one has arrived after that
         self._awaited_since_s: float | None = None
         self.measured_s = 0.0
         """When the latest value was measured. [simulated s]"""
@@ -61,8 +62,7 @@ class ValueTimes:
 
         # A queue arrives faster than it was written. A date that stands still is no clock's.
         is_live = step_s > LATE_S and (abs(step_s - dated_step_s) <= LATE_S or dated_step_s <= 0)
-        # Some stations date periodic values an interval early, but not those that are requested.
-        is_live |= self._is_asked_for and LATE_S < step_s <= self._longest_s + LATE_S
+        is_live |= self._has_overtaken and LATE_S < step_s <= SILENT_S
         return 0.0 if is_live or delay_s < QUEUED_S else delay_s
 
     def lateness_s(self, dated_us: int | None) -> float:
@@ -82,7 +82,16 @@ class ValueTimes:
         if not (sample.is_asked_for or delay_s) and LATE_S < step_s <= SILENT_S:
             self._longest_s = max(self._longest_s, step_s)
         self._is_asked_for = sample.is_asked_for
+        self._has_overtaken = False
         self._store(sample.measured_at_us, delay_s=delay_s, is_idle=is_idle)
+
+    def add_older(self, sample: Sample) -> None:
+        """Record a value that was measured before the latest one.
+
+        Some stations send each periodic value an interval late, but a requested one at once. The
+        next periodic value then only seems to come from a queue.
+        """
+        self._has_overtaken |= self._is_asked_for and not sample.is_asked_for
 
     def _store(self, dated_us: int | None, *, delay_s: float, is_idle: bool) -> None:
         self._dated_us = dated_us
