@@ -123,7 +123,7 @@ class BackEndProfiles:
         level = self._profiles.level(self._profiles.way)
         guard_level = level - 1 if level > 1 else level
         is_above_default = purpose == TX_DEFAULT and profile["stackLevel"] >= guard_level
-        return is_above_default or purpose == "PriorityCharging"
+        return bool(is_above_default or purpose == "PriorityCharging")
 
     async def _start(self, action: str, request: Payload) -> Payload:
         """Forward a request to start without its profile, which follows with the first limit."""
@@ -148,7 +148,7 @@ class BackEndProfiles:
 
         def is_meant(kept: _KeptProfile) -> bool:
             if profile_id is not None:
-                return _id_of(kept.profile) == profile_id
+                return bool(_id_of(kept.profile) == profile_id)
             keys = wanted.keys() & {"chargingProfilePurpose", "stackLevel"}
             is_here = _number_in(wanted) in {0, kept.connector}
             return is_here and all(wanted[key] == kept.profile[key] for key in keys)
@@ -237,7 +237,7 @@ class BackEndProfiles:
 
 def _number_in(request: Payload) -> int:
     """Return the connector or EVSE that a request of either version names; 0 for all."""
-    return int(request.get("evseId", request.get("connectorId", 0)))
+    return int(request.get("evseId") or request.get("connectorId") or 0)
 
 
 def _id_of(payload: Payload) -> Any:  # noqa: ANN401 (a number, or None without one)
