@@ -41,13 +41,20 @@ def allow_series(file: sqlite3.Connection) -> None:
 
 
 def convert_book(file: sqlite3.Connection) -> None:
-    """Convert a book in the caller's transaction."""
+    """Convert a book in the caller's transaction; this may be repeated until `mark_converted`."""
     allow_series(file)
     present = _columns(file, "document")
     for name in (each for each in LATER_TEXTS if each not in present):
         file.execute(f"ALTER TABLE document ADD {name} VARCHAR")
     file.execute("CREATE INDEX IF NOT EXISTS ix_document_amends ON document (amends)")
     file.execute("UPDATE document SET number = running_number WHERE number IS NULL")
+
+
+def mark_converted(file: sqlite3.Connection) -> None:
+    """Give a converted book its format number, when a program of this release starts with it.
+
+    Until then, 0.2.0 may still be running or be started again, and add documents without `number`.
+    """
     file.execute(f"PRAGMA user_version = {BOOK_FORMAT}")
 
 

@@ -11,6 +11,7 @@ import msgspec
 import pytest
 
 from ledger_core import InputError
+from tangleway.cli.command import run_command
 from tangleway.runtime import (
     JournalDamagedError,
     JournalReader,
@@ -23,6 +24,7 @@ from tangleway.upgrades.books import BOOK_FORMAT
 from tangleway.upgrades.journals import JOURNAL_FORMAT, convert_journal
 from tests.released.releases import recorded
 from tests.released.stored import put_back, written
+from tests.unit.tangleway.runtime.accounts.samples import NOW, draft
 
 NOW_US = 1_800_000_000_000_000
 KIOSK = recorded("kiosks")["quiet day at d4799dc2"]["journals"]["kiosk"]["notes"]
@@ -154,6 +156,35 @@ def test_new_series_of_a_restore_keeps_the_format_of_the_book(tmp_path):
     assert execute(book.file, "PRAGMA user_version") == (0,)
     book.note_start(None, now_us=3)
     assert execute(book.file, "PRAGMA user_version") == (BOOK_FORMAT,)
+
+
+@pytest.mark.parametrize("is_restored", [False, True])
+def test_receipt_that_0_2_0_issues_after_a_command_of_this_release_keeps_its_number(
+    tmp_path, is_restored
+):
+    book = ReceiptBook(tmp_path)
+    if is_restored:  # The backup had no book yet.
+        book.begin_series(now_us=1)
+    else:
+        book.note_start(None, now_us=1)
+        execute(book.file, "PRAGMA user_version = 0")
+    book.issue(draft("ab"), refunded=0, at=NOW)
+    execute(book.file, "UPDATE document SET series = '', number = NULL")  # As 0.2.0 writes it.
+
+    book.note_start(None, now_us=2)
+    assert book.of_sale("ab")[0].number == 1
+
+
+def test_refused_change_of_a_key_converts_nothing(tmp_path, capsys):
+    site = tmp_path / "mill"
+    assert run_command(["site", "new", str(site), "--emulated", "--yes"]) == 0
+    put_back(recorded("journals")["charge anna at d4799dc2"], file := site / "data/journal.db")
+    execute(file, "UPDATE dialogue SET ended = 0")
+    before = written(file)
+
+    assert run_command(["key", "site", str(site / "site.toml")]) == 4
+    assert "open sales" in capsys.readouterr().err
+    assert written(file) == before
 
 
 @pytest.mark.parametrize(

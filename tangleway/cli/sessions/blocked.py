@@ -6,6 +6,7 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Annotated
 
+import msgspec
 import typer
 from typer import Option
 
@@ -15,8 +16,9 @@ from tangleway.cli.arguments.options import Json
 from tangleway.operations.folders.network_currency import adopt_currency, journals_currency
 from tangleway.operations.folders.own_sales import sales_files
 from tangleway.operations.networks.addresses import public_key
-from tangleway.runtime import stopped_journal
-from tangleway.runtime.sessions import Blocklist
+from tangleway.runtime import JournalReader, stopped_journal
+from tangleway.runtime.journal.sql_journal import converted_errors
+from tangleway.runtime.sessions import BLOCKED_NOTE, BlockedNote, Blocklist
 
 verbs = typer.Typer(rich_markup_mode=None)
 
@@ -42,7 +44,9 @@ def blocked(
         raise InputError(f"{data} has no journal: name the seller's settings file or its journal")
     adopt_currency(journals_currency(journals))
 
-    owed = asyncio.run(_owed_after_removal(journals, buyer))
+    if buyer is not None:
+        asyncio.run(_remove(journals, buyer))
+    owed = _owed(journals)
 
     if json:
         buyers = [{"key": key, "owed": amount} for key, amount in owed.items()]
@@ -54,8 +58,8 @@ def blocked(
         say("no buyer is blocked")
 
 
-async def _owed_after_removal(paths: list[Path], buyer: bytes | None) -> dict[str, int]:
-    """Remove a buyer, if one is given; return what the others owe, by key. [base units]
+async def _remove(paths: list[Path], buyer: bytes) -> None:
+    """Serve a buyer again.
 
     A site with a car park has two journals. Neither changes unless both sellers are stopped.
     """
@@ -66,14 +70,17 @@ async def _owed_after_removal(paths: list[Path], buyer: bytes | None) -> dict[st
             blocklists.append(Blocklist(journal))
             await blocklists[-1].load()
 
-        if buyer is not None:
-            removals = [await each.remove(buyer) for each in blocklists]
-            if not any(removals):
-                raise InputError(
-                    "this buyer is not blocked: run this without --remove for the list"
-                )
+        removals = [await each.remove(buyer) for each in blocklists]
+        if not any(removals):
+            raise InputError("this buyer is not blocked: run this without --remove for the list")
 
-        owed = Counter[str]()
-        for each in blocklists:
-            owed.update(each.owed)
-        return owed
+
+def _owed(paths: list[Path]) -> dict[str, int]:
+    """Return what the blocked buyers owe, by key, without converting a journal. [base units]"""
+    owed = Counter[str]()
+    for path in paths:
+        with converted_errors(path), JournalReader(path) as journal:
+            for name, value in journal.named_notes(BLOCKED_NOTE).items():
+                note = msgspec.json.decode(value, type=BlockedNote)
+                owed[name.removeprefix(BLOCKED_NOTE)] += note.amount
+    return owed

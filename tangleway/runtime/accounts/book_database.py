@@ -31,6 +31,7 @@ from tangleway.upgrades.books import (
     allow_series,
     book_format,
     convert_book,
+    mark_converted,
     shown_converted_book,
 )
 
@@ -141,12 +142,13 @@ class BookDatabase:
 
     @contextmanager
     def transaction(
-        self, *, may_write: bool = False, only_series: bool = False
+        self, *, may_write: bool = False, only_series: bool = False, is_start: bool = False
     ) -> Iterator[Connection]:
         """Use the file in today's format during a block; the first writer creates or converts it.
 
         Args:
             only_series: Whether the writer only adds a series. The file then keeps its format.
+            is_start: Whether the writer is a program that starts. Only that ends a conversion.
 
         Raises:
             UnavailableError: The file is lost, damaged, locked or cannot be written.
@@ -167,7 +169,7 @@ class BookDatabase:
             with self._engine.begin() as connection:
                 self._refuse_newer(connection)
                 if may_write:
-                    _begin_writing(connection, only_series=only_series)
+                    _begin_writing(connection, only_series=only_series, is_start=is_start)
                 with nullcontext() if may_write else _reading(connection):
                     yield connection
             self._has_existed = True
@@ -197,12 +199,15 @@ def _reading(connection: Connection) -> Iterator[None]:
         yield
 
 
-def _begin_writing(connection: Connection, *, only_series: bool) -> None:
+def _begin_writing(connection: Connection, *, only_series: bool, is_start: bool) -> None:
     """Lock the file, and create or convert its tables."""
     connection.exec_driver_sql("BEGIN IMMEDIATE")
     file = sqlite_of(connection)
     if book_format(file) < BOOK_FORMAT:
         (allow_series if only_series else convert_book)(file)
+        if is_start:
+            mark_converted(file)
     elif not file.execute("PRAGMA user_version").fetchone()[0]:
         _Row.metadata.create_all(connection)
-        file.execute(f"PRAGMA user_version = {BOOK_FORMAT}")
+        if not only_series:
+            mark_converted(file)

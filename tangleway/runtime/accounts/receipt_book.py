@@ -225,7 +225,7 @@ class ReceiptBook:
         latest_us = max(periods, default=0)
         if seller is not None and seller.taxes != periods.get(latest_us):
             periods[max(now_us, latest_us + 1)] = seller.taxes
-        with self._database.transaction(may_write=True) as file:
+        with self._database.transaction(may_write=True, is_start=True) as file:
             for since_us, taxes in periods.items():
                 row = {"since_us": since_us, "taxes": msgspec.json.encode(taxes).decode()}
                 file.execute(insert(TAXES).prefix_with("OR IGNORE").values(row))

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import sqlite3
 from contextlib import closing
 
 import pytest
@@ -39,6 +40,16 @@ def test_unblocking_a_buyer_is_persistent_and_a_second_attempt_fails(command, ca
 
     assert run_command([*command, "--remove", ANNA.hex()]) == 2
     assert "is not blocked" in capsys.readouterr().err
+
+
+def test_list_leaves_a_journal_in_its_old_format(command, tmp_path, capsys):
+    with closing(sqlite3.connect(tmp_path / "journal.db")) as file:
+        file.execute("PRAGMA user_version = 3")
+
+    assert run_command(command) == 0
+    assert f"{ANNA.hex()} owes 1.5 tokens" in capsys.readouterr().out
+    with closing(sqlite3.connect(tmp_path / "journal.db")) as file:
+        assert file.execute("PRAGMA user_version").fetchone() == (3,)
 
 
 @pytest.mark.heavy
