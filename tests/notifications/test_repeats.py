@@ -139,6 +139,23 @@ def test_login_may_be_a_mail_address(tls):
     assert (len(mails), logins) == (1, [("mill@example.org", "r@ght")])
 
 
+def test_login_is_the_sender_unless_the_address_names_one():
+    with server_with_login() as (port, mails, _):
+        address = f"mailto://mill+1@example.org:r%40ght@127.0.0.1:{port}?to=owner@example.org"
+        assert send_test_notification(address, "mill") == ""
+    assert mails[0]["From"].addresses[0].addr_spec == "mill+1@example.org"
+
+
+def test_server_without_tls_gets_no_password():
+    with server_with_login() as (port, _, logins):
+        assert send_test_notification(f"mailtos://al:x@127.0.0.1:{port}?{PEOPLE}", "mill")
+    assert logins == []
+
+
+def test_password_that_begins_like_a_port_is_refused():
+    assert address_failure("mailto://mill@127.0.0.2:12/b@127.0.0.1").reason == SPELLING
+
+
 def test_port_465_has_tls_from_the_first_byte(tls, monkeypatch):
     assert (
         apprise_services.service_at(f"mailtos://al:x@127.0.0.1:465?{PEOPLE}").secure_mode == "ssl"
