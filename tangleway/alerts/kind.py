@@ -40,6 +40,8 @@ class AlertKind:
     """An explanation for the manual and the dashboard, in one to three sentences."""
     steps: str = ""
     """What to do in whole sentences, if `remedy` has values or is not enough."""
+    station_steps: str = ""
+    """Further steps that only an OCPP station allows."""
     impersonal: str = ""
     """The sentence for traces and diagnostics, if the values may name a person."""
     wordings: list["AlertKind"] = field(default_factory=list, compare=False, repr=False)
@@ -67,5 +69,10 @@ class AlertKind:
 
     @property
     def advice(self) -> str:
-        """What to do, in whole sentences."""
+        """What to do at any device, in whole sentences."""
         return self.steps or f"{self.remedy[0].upper()}{self.remedy[1:]}."
+
+    @property
+    def station_advice(self) -> str:
+        """What to do at an OCPP station."""
+        return f"{self.advice} {self.station_steps}".rstrip()

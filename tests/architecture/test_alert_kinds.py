@@ -15,7 +15,7 @@ def test_each_code_is_declared_once_and_can_be_an_anchor():
 
 
 def test_each_kind_is_explained_in_whole_sentences_without_values():
-    texts = [text for kind in KINDS.values() for text in (kind.meaning, kind.advice)]
+    texts = [text for kind in KINDS.values() for text in (kind.meaning, kind.station_advice)]
 
     assert [text for text in texts if "{" in text or not text.endswith(".")] == []
 

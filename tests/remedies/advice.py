@@ -16,6 +16,6 @@ def printed(text):
 
 def step(code, start, **words):
     """Return the catalogue's command with some beginning, with its words in capitals filled in."""
-    command = re.search(f"`tangleway ({start}[^`]*)`", KINDS[code].advice)[1]
+    command = re.search(f"`tangleway ({start}[^`]*)`", KINDS[code].station_advice)[1]
     assert set(re.findall(r"\b[A-Z]+\b", command)) == set(words), command
     return re.sub(r"\b[A-Z]+\b", lambda found: shlex.quote(str(words[found[0]])), command)

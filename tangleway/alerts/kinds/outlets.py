@@ -10,8 +10,8 @@ OUTLET_OFFLINE = AlertKind(
     remedy="check its power and network",
     meaning="A charger does not answer. A running charge waits for it, and the outlet is sold again"
     " as soon as it is back.",
-    steps="Check the charger's fuse and its network connection. A new station also needs the site's"
-    " address.",
+    steps="Check the charger's fuse and its network connection.",
+    station_steps="A new OCPP station also needs the site's address.",
 )
 
 OUTLET_FAULT = AlertKind(
@@ -21,10 +21,11 @@ OUTLET_FAULT = AlertKind(
     remedy="check the device",
     meaning="A charger reports a fault, refuses a command, or gives no power. The site tests it"
     " again at least every five minutes.",
-    steps="Follow the alert's text. Otherwise, unplug the car and restart the charger; a station"
-    " restarts with `R` in the dashboard, or `tangleway site reset STATION`. That interrupts the"
-    " charges at its other outlets, and some stations end them. If the fault stays, have it"
-    " repaired.",
+    steps="Follow the alert's text. Otherwise, unplug the car and restart the charger. If the fault"
+    " stays, have it repaired.",
+    station_steps="An OCPP station restarts with `R` in the dashboard, or"
+    " `tangleway site reset STATION`. That interrupts the charges at its other outlets, and some"
+    " stations end them.",
 )
 
 ELECTRICAL_FAULT = AlertKind(
@@ -96,7 +97,8 @@ METER_WRONG = AlertKind(
     cause="its meter has counted {counted_wh:.0f} Wh, but its power shows {expected_wh:.0f} Wh, so"
     " bills may be wrong",
     remedy="have the meter and its units checked",
-    meaning="An outlet's meter stands still, shows impossible values, or disagrees with its power.",
+    meaning="An outlet's meter stands still, shows impossible values, or disagrees with its power."
+    " A disagreement ends after five minutes of charging in which both agree.",
     steps="Check the meter's units in the settings, and have the meter checked. Until then, close"
     " the outlet with `tangleway site close OUTLET`. That lets a running charge go on, so also end"
     " it with `tangleway site stop OUTLET`.",

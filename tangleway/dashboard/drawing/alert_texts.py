@@ -66,12 +66,15 @@ def alert_lines(model: Model, alert: Alert, signs: Signs, *, columns: int) -> li
     return [first, *((Span(" " * INDENT), *each) for each in lines[1:])]
 
 
-def explanation(alert: Alert, *, columns: int) -> list[Line]:
+def explanation(model: Model, alert: Alert, *, columns: int) -> list[Line]:
     """Return an alert's entry in the catalogue; nothing if this release does not know its kind."""
     kind = KINDS.get(alert.kind)
     if kind is None or (kind.code == GENERAL and alert.level is not Level.ERROR):
         return []  # A warning in free text, such as an unknown badge, needs no explanation.
-    paragraphs = ((f"{kind.meaning} {kind.sales}", Tone.DIM), (kind.advice, Tone.PLAIN))
+    site = model.site
+    is_at_station = any(site.stations[each] for each in site.outlets_in(alert))
+    advice = kind.station_advice if is_at_station else kind.advice
+    paragraphs = ((f"{kind.meaning} {kind.sales}", Tone.DIM), (advice, Tone.PLAIN))
     return [
         (Span(line, tone),)
         for text, tone in paragraphs

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from tangleway.alerts.alert import Alert
 from tangleway.dashboard.screens.pane import Pane
 
-PLACE_KEYS = "RcosufObG"
+PLACE_KEYS = "RcosufObGp"
 """The keys of outlets and barriers that also work on an alert's row, by importance."""
 
 

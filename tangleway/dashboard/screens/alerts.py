@@ -159,7 +159,8 @@ class AlertsPane(Pane):
     def _show_help(self, *, rows_max: int, columns: int) -> int:
         """Explain the chosen alert if that fits; return the rows that it takes."""
         alert = self._list.chosen
-        lines = explanation(alert, columns=columns) if alert and not self._table.has_focus else []
+        is_chosen = not self._table.has_focus
+        lines = explanation(self.model, alert, columns=columns) if alert and is_chosen else []
         lines = lines[-(rows_max - FRAME_HEIGHT) :] if rows_max > FRAME_HEIGHT else []
         frame = self._help_frame
         frame.display = bool(lines)

@@ -34,7 +34,7 @@ KEYS = (
 SITE_KEYS = {
     "Screens": ("Screens", "1 to 7 as the tabs show   8 outlets   9 alerts"),
     "Replay": ("Outlets", "Enter history  s stop  f free charge  c close, resume  b refund"),
-    "Run": ("Stations", "u unlock   R reset   o OCPP messages   p report   n next sale"),
+    "Run": ("Devices", "OCPP: u unlock  R reset   o messages   p report   n next sale"),
 }
 """The lines that a charging site's dashboard has instead of some of those."""
 

@@ -28,14 +28,26 @@ COMMAND_KEYS = {
     "p": ("Report", "page('report')"),
 }
 
+STATION_KEYS = "uR"
+"""The keys that only the driver of an OCPP station can carry out."""
+
 QUESTIONS = {
     "stop": "Stop the sale at outlet {outlet}?",
     "start": "Start a free charge at outlet {outlet}?",
-    "unlock": "Stop any sale at outlet {outlet}, and unlock its cable?",
-    "reset": "Restart {station}? This interrupts the charges at all its outlets.",
+    "unlock": "Unlock the cable at outlet {outlet}?",
+    "reset": "Restart station {station}? This interrupts the charges at all its outlets, and some"
+    " stations end them.",
     "close": "Take outlet {outlet} out of service?",
     "resume": "Put outlet {outlet} back into service?",
 }
+
+SALE_CONSEQUENCES = {
+    "unlock": "This ends its sale.",
+    "close": "Its sale goes on, even if it is paused now, and the outlet closes afterwards. To end"
+    " the sale, also stop it.",
+    "resume": "Its sale goes on.",
+}
+"""What a question adds if the outlet has a running sale."""
 
 REFRESH_US = 1_000_000
 """Interval at which a visible screen asks the site. [µs]"""
@@ -110,6 +122,13 @@ class SitePane(Pane):
         """What each command key does for the selected outlet."""
         return {key: name for key, (name, _) in keys_at(self.outlet).items()}
 
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
+        """Return whether the selected outlet's driver has a key's command."""
+        if action != "command":
+            return True
+        wanted = f"command({parameters[0]!r})"
+        return any(each == wanted for _, each in keys_at(self.outlet).values())
+
     def key_line(self) -> Line:
         """Return the line with the keys, or the reason why they do not work."""
         if self.site.trouble:
@@ -122,9 +141,10 @@ class SitePane(Pane):
             return
         if verb == "close" and outlet.is_closed:
             verb = "resume"
-        station = f"station {outlet.station}" if outlet.station else "the outlet's device"
-        question = QUESTIONS[verb].format(outlet=outlet.name, station=station)
-        target = outlet.station or outlet.name if verb == "reset" else outlet.name
+        question = QUESTIONS[verb].format(outlet=outlet.name, station=outlet.station)
+        if outlet.receipt and verb in SALE_CONSEQUENCES:
+            question += f" {SALE_CONSEQUENCES[verb]}"
+        target = outlet.station if verb == "reset" else outlet.name
         send = partial(self._send, verb, target)
         self.app.push_screen(ConfirmScreen(question, _details(outlet), send=send))
 
@@ -172,9 +192,14 @@ class SitePane(Pane):
 
 
 def keys_at(outlet: OutletView | None) -> dict[str, tuple[str, str]]:
-    """Return the name and the action of each command key at an outlet."""
-    is_closed = outlet is not None and outlet.is_closed
-    return COMMAND_KEYS | ({"c": ("Resume", COMMAND_KEYS["c"][1])} if is_closed else {})
+    """Return the name and the action of each command key that works at an outlet."""
+    keys = dict(COMMAND_KEYS)
+    if outlet is not None and outlet.is_closed:
+        keys["c"] = ("Resume", keys["c"][1])
+    if outlet is not None and not outlet.station:
+        keys = {key: each for key, each in keys.items() if key not in STATION_KEYS}
+        keys["o"] = ("Messages", keys["o"][1])
+    return keys
 
 
 def _details(outlet: OutletView) -> str:

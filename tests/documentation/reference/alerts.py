@@ -48,5 +48,5 @@ def _entry(kind: AlertKind) -> str:
         f"### {kind.code}",
         prose(f"{SEVERITIES[kind.severity]} {kind.meaning} {kind.sales}"),
         *([prose(f"It says: {quoted}.")] if quoted else []),
-        prose(f"What to do: {kind.advice}"),
+        prose(f"What to do: {kind.station_advice}"),
     )

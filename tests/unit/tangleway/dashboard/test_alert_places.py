@@ -1,5 +1,7 @@
 """An alert leads to its outlet, rings the bell once, and is counted in the window's title."""
 
+import re
+
 import msgspec
 import pytest
 
@@ -7,6 +9,7 @@ from charger_agent.staff import OutletCondition, OutletView, SiteAlert, SiteRepl
 from tangleway.alerts.alert import Alert, Level
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.attention import NewAlerts, window_title
+from tangleway.dashboard.screens.outlet_page import OutletPagePane
 from tangleway.dashboard.site_link import SiteLink
 from tests.support.dashboard.received import metrics, model_of
 from tests.support.patience import until
@@ -19,19 +22,18 @@ PRICES = Alert(subject="mill", about="prices", problem="they are late", level=Le
 class FaultySite(SiteLink):
     """A site with three stations, which records its commands."""
 
-    def __init__(self, about):
+    def __init__(self, about, **outlets):
         super().__init__("mill")
         self.commands = []
         self.about = about
+        self._outlets = {"state": OutletCondition.FREE} | outlets
 
     async def send(self, verb, **fields):
         if verb not in {"show", "history"}:
             self.commands.append((verb, fields["target"]))
             return SiteReply(text=f"{verb} is done")
         alert = SiteAlert(about=self.about, text="wet: dry it", since_us=2**60, kind="outlet-fault")
-        outlets = [
-            OutletView(name=it, station=f"CP{it}", state=OutletCondition.FREE) for it in "123"
-        ]
+        outlets = [OutletView(name=it, **{"station": f"CP{it}"} | self._outlets) for it in "123"]
         alerts = (alert,) if self.about else ()
         view = SiteView(name="mill", as_of_us=1, outlets=tuple(outlets), alerts=alerts)
         facts = msgspec.to_builtins(view) if verb == "show" else {"as_of_us": 1}
@@ -69,6 +71,49 @@ async def test_key_on_an_alert_commands_its_outlet(about, keys, command):
         await until(lambda: site.commands, "the command")
 
     assert site.commands == [command]
+
+
+def words_of(app):
+    return " ".join(re.sub("[│┃█▊▎]", " ", picture(app)).split())
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("keys", [["9"], ["8"], ["9", "enter"]])
+async def test_wallbox_is_offered_no_command_or_remedy_of_a_station(keys):
+    app = app_of(FaultySite(("2",), station=""))
+    async with app.run_test(size=(120, 35)) as pilot:
+        await shown(app, "wet")
+        await pilot.press(*keys)
+        await shown(app, "o Messages")
+        await pilot.press("R", "u")
+
+        assert not re.search("Reset|Restart station|site reset|Unlock|OCPP", words_of(app))
+
+
+@pytest.mark.heavy
+async def test_remedy_at_a_station_names_its_reset_and_the_report_opens_from_its_alert():
+    app = app_of(FaultySite(("2",)))
+    async with app.run_test(size=(120, 35)) as pilot:
+        await shown(app, "wet")
+        await pilot.press("9")
+        await until(lambda: "site reset STATION" in words_of(app), "the remedy")
+        await pilot.press("p")
+
+        assert isinstance(app.pane, OutletPagePane)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(("key", "words"), [("c", "Its sale goes on"), ("u", "This ends its sale")])
+@pytest.mark.parametrize("receipt", ["", "0123456789ab"])
+async def test_question_says_what_happens_to_a_running_sale(key, words, receipt):
+    app = app_of(FaultySite(("2",), state=OutletCondition.FAULTED, receipt=receipt))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await shown(app, "wet")
+        await pilot.press("9", key)
+        await shown(app, "outlet 2")
+        await until(lambda: "Now faulted" in picture(app), "the question")
+
+        assert (words in words_of(app)) == bool(receipt)
 
 
 @pytest.mark.heavy
