@@ -135,6 +135,15 @@ async def test_custom_price_function_can_set_member_prices(town, name, price):
         assert (await offered(buyer)).price(ElementKind.ENERGY) == price
 
 
+async def test_expected_cost_of_a_small_order_leaves_out_the_advance_that_comes_back(town):
+    async with town.playing(), open_shop(town, mill()), card_of(town, "ben") as buyer:
+        seller = "mill@" + key_of("mill").public_key.hex()[:8]
+        offer = await buyer.price(PurchaseOrder(seller=seller, energy_wh=60))
+        await buyer.decline(offer, "it was only a question")
+
+    assert offer.terms.tariff.minimum > offer.expected == 30
+
+
 async def test_hanging_negotiate_function_gives_no_discount_and_does_not_block_the_seller(
     town, monkeypatch
 ):

@@ -227,6 +227,11 @@ class SiteLayout:
         return warnings
 
     @property
+    def has_chosen_broker(self) -> bool:
+        """Whether its file names a broker, or its first start has chosen a port for its own."""
+        return "broker" in self.table or bool(read_broker_url(self.data))
+
+    @property
     def device_broker(self) -> str:
         """The URL of the emulated devices' broker. Before the first start, it is unused."""
         with suppress(OSError):

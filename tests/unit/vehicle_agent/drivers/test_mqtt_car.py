@@ -137,6 +137,7 @@ async def test_topics_without_messages_are_logged_with_a_remedy() -> None:
     with capture_logs() as lines:
         await asyncio.gather(broker.car._link.greet(), broker.clock.advance(60))
     [line] = lines
+    assert line["event"] == "some of the car's topics are silent"
     assert line["topics"] == ["homeassistant/sensor/state/state"]
     assert "base_topic: homeassistant" in line["remedy"]
 
