@@ -63,7 +63,9 @@ def binding_limit(
     draw = site.draws.get(name)
     share_w = claim.limit_w
     valid_w = share_w if name in site.switched else min(confirmed_w, share_w)
-    if name in site.unreached_w:
+    # The latest plan may be older than the device's answer.
+    has_applied = confirmed_w == share_w >= site.sent[name].lasting_w
+    if name in site.unreached_w and not has_applied:
         return BindingLimit(LimitKind.UNCONFIRMED)
     if power_w and (draw.load_w if draw else power_w) < USED_SHARE * valid_w:
         return BindingLimit(LimitKind.CAR)

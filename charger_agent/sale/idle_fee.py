@@ -100,6 +100,8 @@ class IdleFee:
         if owes_idle_fee or is_full_or_pausing:
             visit.obstacle = CAR_TAKES_NOTHING
             why = StopReason.ENERGY
+        elif visit.meter.is_starting_again:  # Its station has yet to say whether the car is idle.
+            return
         elif visit.asks_too_little:  # No fault, or anybody could take the outlet out of service.
             visit.obstacle = visit.obstacle or fault
             why = StopReason.FAULT

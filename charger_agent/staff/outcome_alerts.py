@@ -129,10 +129,7 @@ class OutcomeAlerts:
         causes = set(self._with_stations([name]))
         if is_underrated(power.site.outlets[name]):
             reason = "the outlet's rating is below 6 A"
-            remedy = (
-                "check its power_w_max and phases, restart the site, and ask the driver to start a"
-                " new charge"
-            )
+            remedy = "check its power_w_max and phases, and restart the site"
             return NO_POWER(reason=reason, remedy=remedy), causes
 
         limit = power.binding_limit(name, 0)

@@ -21,6 +21,10 @@ from tangleway.negotiation.messages import ReasonDetail
 TAP_BEFORE_CABLE_US = 60 * US_PER_S
 """An attempt this long before a cable is plugged in still belongs to that car. [µs]"""
 
+PASSING_FAILURE_US = 300 * US_PER_S
+"""How long a row shows a failed attempt whose cause may pass by itself, such as an outage. The
+outlet's history keeps it. [µs]"""
+
 LOW_BALANCE = "low_balance"
 UNKNOWN_BADGE = "unknown_badge"
 
@@ -34,6 +38,9 @@ FAILURE_TEXTS = {
     DialogueEnd.REJECTED: "offer declined: {}",
 }
 """The text in an outlet's row, by the code of a failed attempt; `{}` is its recorded reason."""
+
+OF_DRIVER = FAILURE_TEXTS.keys() - {DialogueEnd.REFUSED}
+"""The failures that last until the car's driver, or staff, do something."""
 
 
 class OutletOutcomes:
@@ -62,7 +69,9 @@ class OutletOutcomes:
             case SiteEventKind.ATTEMPT if event.at_us >= self._latest.get(name, event).at_us:
                 self._latest[name] = event
 
-    def explained(self, view: OutletView, unknown_badges: Sequence[SeenBadge]) -> OutletView:
+    def explained(
+        self, view: OutletView, unknown_badges: Sequence[SeenBadge], *, now_us: int
+    ) -> OutletView:
         """Return an outlet with its latest outcome. Do not store it: it may contain a badge."""
         event = self._latest.get(view.name)
         if view.state is not OutletCondition.PLUGGED or event is None or event.code == STARTED:
@@ -71,6 +80,8 @@ class OutletOutcomes:
             return view
         if event.kind is SiteEventKind.SALE:
             return replace(view, who=event.who, why=visible(staff_text(event.reason or event.text)))
+        if event.code not in OF_DRIVER and now_us > event.at_us + PASSING_FAILURE_US:
+            return view
 
         cause = staff_text(event.text or event.code)
         why = FAILURE_TEXTS.get(event.code, "not started: {}").format(cause)
@@ -86,6 +97,12 @@ def failure_code(negotiation: DialogueState) -> str:
     if negotiation.cause is Cause.NO_MONEY:
         return LOW_BALANCE
     return "" if negotiation.detail is ReasonDetail.ONLY_ASKED else str(DialogueEnd.REJECTED)
+
+
+def has_car_left(sale: DialogueState) -> bool:
+    """Return whether a sale has ended because its cable was pulled."""
+    may_have_stayed = sale.cause in {Cause.OTHER_CAR_CAME, Cause.REPLUG, Cause.NO_CABLE}
+    return sale.stopped is StopReason.CABLE and not may_have_stayed
 
 
 def ending_text(sale: DialogueState, purchase: KioskPurchase | None) -> str:

@@ -119,7 +119,7 @@ def test_wallbox_with_a_fixed_6_a_fallback_sells_with_a_warning():
     assert "nothing stops the power if the agent fails" in str(bench.log)
 
 
-def test_wallbox_controlled_by_another_program_sells_nothing_and_logs_why():
+def test_wallbox_controlled_by_another_program_still_bills_what_was_ordered():
     """That program writes 16 A again and again."""
 
     class Controlled(BOXES["bender"]):
@@ -127,8 +127,7 @@ def test_wallbox_controlled_by_another_program_sells_nothing_and_logs_why():
             super().write(table, address, 16)
 
     bench = sell("bender", Controlled, slice_wh=200)
-    assert bench.sold.paid == 0
-    assert "check which other program controls it" in str(bench.log)
+    assert (bench.sold.wh, bench.sold.paid) == (300, bench.sold.billed)
 
 
 OWN_IDS = {

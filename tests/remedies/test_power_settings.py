@@ -15,9 +15,6 @@ SITE_A = 25
 BUILDING_A = 8
 SPARE_W = (SITE_A - BUILDING_A) * 690
 
-START_AGAIN = "restart the site, and ask the driver to start a new charge"
-"""A sale keeps the power that was agreed, whatever the settings say later."""
-
 
 def with_circuit(power_w):
     def edit(settings):
@@ -52,14 +49,13 @@ def test_waiting_car_charges_once_the_limit_of_its_circuit_is_corrected():
 
 
 @pytest.mark.cures("no-power")
-def test_waiting_car_gets_power_in_a_new_charge_once_the_outlets_rating_is_corrected():
+def test_waiting_car_charges_once_the_outlets_rating_is_corrected():
     async def steps(site):
-        customer = await site.arrive()
+        await site.arrive()
         alert = await site.until_alert("no-power", within_min=18)
-        assert alert.endswith(f"check its power_w_max and phases, {START_AGAIN}")
+        assert alert.endswith("check its power_w_max and phases, and restart the site")
 
         await site.restart_with(with_outlet(power_w_max=FULL_W))
-        await site.start_again(customer)
         assert (site.power_w(), await site.alerts()) == (FULL_W, {})
 
     play(steps, mistake=with_outlet(power_w_max=1_104))
@@ -146,14 +142,13 @@ def test_warning_about_unknown_phases_ends_once_the_options_name_them():
 @pytest.mark.cures("phases-wrong")
 def test_wallbox_that_counted_as_one_phase_gives_its_whole_rating_once_it_has_three():
     async def steps(site):
-        customer = await site.arrive()
+        await site.arrive()
         alert = await site.until_alert("phases-wrong")
-        assert alert.endswith(f"set phases = 3 in its options, check power_w_max, {START_AGAIN}")
+        assert alert.endswith("check power_w_max, and restart the site")
         await wait(MINUTE)
         assert site.power_w() < FULL_W / 2
 
         await site.restart_with(with_outlet(power_w_max=FULL_W, options={"phases": 3}))
-        await site.start_again(customer)
         assert (site.power_w(), await site.alerts()) == (FULL_W, {})
 
     play(steps, "keba", mistake=with_outlet(power_w_max=3_700, without="phases"))

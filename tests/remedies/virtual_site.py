@@ -100,14 +100,6 @@ class VirtualSite(supply_stage.SuppliedStage):
         await wait(30)
         return customer
 
-    async def start_again(self, customer):
-        """Let a driver tap Stop and pay again, with the cable left in."""
-        await customer.person.phone.open()
-        await customer.person.press("Stop")
-        await wait(30)
-        await self._pay(customer.stay)
-        await wait(MINUTE)
-
     async def leave(self, customer):
         if not customer.left_s:
             self.bays[customer.stay.outlet].unplug()

@@ -109,16 +109,15 @@ PHASES_WRONG = AlertKind(
     severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="it counts as one phase of {rated_kw} kW, but has drawn {drawn_kw} kW",
-    remedy="if it has three phases, set phases = 3 in its options, check power_w_max, restart the"
-    " site, and ask the driver to start a new charge",
+    remedy="if it has three phases, set phases = 3 in its options, check power_w_max, and restart"
+    " the site",
     meaning=(
         "A wallbox limits the current of each phase, so with three phases it draws three times the"
         " limit for one. Until it restarts, the site divides this outlet's limits among three"
         " phases. No car then charges with less than 4.14 kW."
     ),
     steps=(
-        "Correct `phases` and `power_w_max`, and restart the site. A running charge keeps the old"
-        " `power_w_max`, so ask its driver to start a new one. If the outlet has only one phase, it"
-        " ignores its limits: limit the current in the device."
+        "Correct `phases` and `power_w_max`, and restart the site. If the outlet has only one"
+        " phase, it ignores its limits: limit the current in the device."
     ),
 )

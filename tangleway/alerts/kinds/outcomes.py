@@ -10,9 +10,9 @@ NO_POWER = AlertKind(
     remedy="{remedy}",
     meaning="A paid car has had no power for 15 minutes, and no urgent alert explains that. Full"
     " cars, timers, planned waits and fair turns do not count.",
-    steps="If the text names a limit, correct it if it is wrong, and restart the site. A higher"
-    " `power_w_max` applies only to a new charge. If other cars keep the power, stop one of their"
-    " charges. Otherwise, look at the charger, and run `tangleway site messages OUTLET`.",
+    steps="If the text names a limit, correct it if it is wrong, and restart the site. If other"
+    " cars keep the power, stop one of their charges. Otherwise, look at the charger, and run"
+    " `tangleway site messages OUTLET`.",
 )
 
 OVERLOAD = AlertKind(
@@ -104,8 +104,12 @@ IGNORES_LIMIT = AlertKind(
     sales=Sales.GO_ON,
     cause="this outlet draws more than its limit, so others get less",
     remedy="see whether another program sets its limits, or stop this charge",
-    meaning="An outlet draws more than the site has allowed, but overloads nothing. The other cars"
-    " share the rest.",
+    meaning="An outlet draws or allows more than the site has set, but overloads nothing. The other"
+    " cars share the rest.",
+)
+KEEPS_OTHER_LIMIT = IGNORES_LIMIT.worded(
+    "its wallbox keeps a limit of {limit} instead of the site's",
+    "check which other program controls it",
 )
 
 CAR_HELD_UP = AlertKind(

@@ -27,6 +27,20 @@ def test_miscalibrated_meter_raises_an_alert_that_a_correct_charge_clears(factor
     assert alerts(check, [5_500] * 120, from_s=2_000)[-1] is None
 
 
+@pytest.mark.parametrize("reads_s", [10, 60])
+def test_alert_lasts_as_long_as_its_cause_and_ends_within_ten_minutes_of_charging(reads_s):
+    check = RegisterCheck()
+    assert all(alerts(check, [5_500] * 360, factor=0.7, reads_s=reads_s)[120:])
+    assert alerts(check, [5_500] * 60, reads_s=reads_s, from_s=3_600)[-1] is None
+
+
+def test_register_that_catches_up_once_raises_no_alert():
+    check = RegisterCheck()
+    for index in range(120):
+        check.add(500 if index == 1 else 5_500 / 360, 5_500, at_s=10 * index)
+        assert check.alert is None
+
+
 def test_a_slow_and_late_meter_raises_no_alert_while_the_power_changes():
     chance = random.Random(1)
     for _ in range(30):
