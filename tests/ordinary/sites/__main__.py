@@ -21,8 +21,9 @@ from tests.ordinary.sites.judge import Accepted, Failure, findings, outcome
 from tests.ordinary.sites.page_judge import sums
 from tests.ordinary.sites.plan import STATIONS, Device, Plan, generated_plan
 from tests.ordinary.sites.supply_judge import judged
-from tests.ordinary.sites.supply_plan import with_limits
+from tests.ordinary.sites.supply_plan import SuppliedPlan, with_limits
 from tests.ordinary.sites.supply_stage import play
+from tests.ordinary.sites.twin_judge import played_with_twin
 
 COMMAND = "python -m tests.ordinary.sites"
 
@@ -76,6 +77,12 @@ def played_aloud(plan):
     return record
 
 
+def played_and_judged(plan, player):
+    if isinstance(plan, SuppliedPlan):
+        return (record := player(plan)), judged(plan, record, findings)
+    return played_with_twin(plan, player)
+
+
 def findings_in_child(plan, *, is_verbose):
     """Return the findings, and the sums of money.
 
@@ -95,8 +102,8 @@ def findings_in_child(plan, *, is_verbose):
         with ExitStack() as stack:
             stack.enter_context(redirect_stdout(io.StringIO()))
             stack.enter_context(redirect_stderr(io.StringIO()))
-            record = played_aloud(plan) if is_verbose else play(plan)
-            found, euros = judged(plan, record, findings), sums(plan, record)
+            record, found = played_and_judged(plan, played_aloud if is_verbose else play)
+            euros = sums(plan, record)
     except BaseException:  # noqa: BLE001 (the child must never return)
         found = [Failure("crash", 0, traceback.format_exc()[-3_000 if is_verbose else -300 :])]
         euros = {}
