@@ -71,7 +71,8 @@ def test_example_driver_from_the_docs_passes_the_doctor_and_sells_a_charge(
         owner.edit("19305", str(wallbox.server_port))
         owner.edit(r'power_w_max = "\d+ kW"', 'power_w_max = "7.4 kW"')
         said = subprocess.check_output([COMMAND, "doctor", "charger"], cwd=owner.folder, text=True)
-        assert said.count("WARNING") == 1, said
+        assert "WARNING limit expiry" in said
+        assert "WARNING fallback" in said
         assert "1883" not in said
         assert "by 10 Wh" in said
 
