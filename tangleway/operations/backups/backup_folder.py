@@ -156,11 +156,22 @@ def check_plain_files(files: Path) -> None:
     Raises:
         DamagedError: It has a link, a pipe or a device.
     """
-    for path in (files, *files.rglob("*")):
-        if path.is_symlink() or (path.exists() and not (path.is_file() or path.is_dir())):
-            raise DamagedError(
-                f"{path} is a link or a device, which no backup contains: use another backup"
-            )
+    if files.is_symlink():
+        raise _not_plain_error(files)
+    if not files.exists():
+        return
+    with os.scandir(files) as found:
+        others = [each for each in found if not each.is_file(follow_symlinks=False)]
+    for each in others:
+        if not each.is_dir():
+            raise _not_plain_error(Path(each))
+        check_plain_files(Path(each))
+
+
+def _not_plain_error(path: Path) -> DamagedError:
+    return DamagedError(
+        f"{path} is a link or a device, which no backup contains: use another backup"
+    )
 
 
 def copy_file(source: Path, target: Path) -> None:

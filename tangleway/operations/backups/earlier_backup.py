@@ -50,18 +50,20 @@ def fit_earlier_backup(output: Path, today: BackupManifest) -> BackupManifest:
     def moved(path: str | Path) -> Path:
         return stored.moved(path, root=base, state=state)
 
-    earlier = _with_paths(stored, moved, root=os.path.commonpath([base, today.root]), state=state)
-    copies = {
-        moved(stored.original(file.relative_to(output / FILES))): file
-        for file in (output / FILES).rglob("*")
-        if file.is_file()
-    }
-
+    earlier = with_paths(stored, moved, root=os.path.commonpath([base, today.root]), state=state)
     gone = {each: _confirmed_place(each, output) for each in _vanished(earlier, today)}
     # A site that has never run is no program yet, but its files were copied.
     needed = {item for each in earlier.programs for item in each.items}
     folders = {lost_folder(item.path) for item in earlier.items if item not in needed}
     places = {*gone.values(), *(each for each in folders if each and marker_of(each).exists())}
+    if earlier == stored and not places:  # Nothing has moved.
+        return earlier
+
+    copies = {
+        moved(stored.original(file.relative_to(output / FILES))): file
+        for file in (output / FILES).rglob("*")
+        if file.is_file()
+    }
     for place in places:
         programs = tuple(each for each in gone if gone[each] == place)
         items = _keep_apart(replace(earlier, programs=programs), place, copies, output=output)
@@ -121,9 +123,11 @@ def _labels(manifest: BackupManifest) -> set[Path]:
     return set(map(Path, filter(None, paths)))
 
 
-def _with_paths(
+def with_paths(
     manifest: BackupManifest, moved: Callable[[str], Path], *, root: str, state: Path
 ) -> BackupManifest:
+    """Return a manifest in which all paths have moved."""
+
     def new_items(items: Iterable[Item]) -> tuple[Item, ...]:
         return tuple(Item(str(moved(item.path)), item.kind) for item in items)
 

@@ -18,6 +18,7 @@ from pathlib import Path
 import msgspec
 
 from ledger_core import InputError, RefusedError, UnavailableError
+from ledger_core.units import US_PER_S
 from tangleway.basics.commands import command_line
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.basics.whole_files import settle_folder, write_whole
@@ -35,6 +36,7 @@ from tangleway.operations.backups.backup_folder import (
     write_manifest,
 )
 from tangleway.operations.backups.earlier_backup import fit_earlier_backup
+from tangleway.operations.backups.many_files import copy_drafts, file_sizes, move_drafts
 from tangleway.operations.folders.network_folder import NAMES, TREASURY
 from tangleway.operations.folders.program_files import (
     MANIFEST,
@@ -48,6 +50,7 @@ from tangleway.operations.folders.program_files import (
     unique,
 )
 from tangleway.operations.folders.settings_files import kind_of
+from tangleway.operations.folders.site_folder import journal_changed_ns
 from tangleway.operations.folders.watched_site import is_car
 from tangleway.operations.networks.account_names import AccountNames
 from tangleway.operations.sites.layout import whole_site
@@ -63,6 +66,9 @@ from tangleway.settings import read_table
 
 NEW_FILES = "unfinished"
 LOCK = "backup.lock"
+
+FILE_TIME_STEP_US = 2 * US_PER_S
+"""Two changes of a file within this time may get the same time; FAT has the largest steps. [µs]"""
 
 ADVICE = "restore it, or name a new folder for the backup"
 
@@ -161,22 +167,24 @@ def write_backup(
         items=tuple(filter(Item.exists, items)),
     )
     check_plain_files(files)
+    copied_until_us = 0
     if (output / MANIFEST).exists():
         earlier = fit_earlier_backup(output, manifest)
         manifest = msgspec.structs.replace(manifest, root=earlier.root)
         items += _lost_data(earlier)
+        copied_until_us = earlier.made_at_us - FILE_TIME_STEP_US
 
     order = list(ItemKind)
     for item in sorted(manifest.items, key=lambda item: order.index(item.kind)):
-        _copy_item(item, manifest.place(item.path, new_files), manifest.place(item.path, files))
+        new = manifest.place(item.path, new_files)
+        _copy_item(item, new, manifest.place(item.path, files), copied_until_us=copied_until_us)
 
     # Everything is copied, so the new files replace the earlier ones.
-    for file in [each for each in new_files.rglob("*") if each.is_file()]:
-        target = files / file.relative_to(new_files)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        file.replace(target)
+    if new_files.exists():
+        move_drafts(new_files, files)
     saved = [item for item in unique(items) if manifest.place(item.path, files).exists()]
-    for folder in {manifest.place(item.path, files).parent for item in saved}:
+    folders = {folder for item in saved for folder in manifest.place(item.path, files).parents}
+    for folder in folders - set(output.parents):
         settle_folder(folder)
 
     manifest = msgspec.structs.replace(manifest, items=tuple(saved))
@@ -202,12 +210,13 @@ def _lost_data(earlier: BackupManifest) -> tuple[Item, ...]:
     return tuple(lost)
 
 
-def _copy_item(item: Item, new: Path, earlier: Path) -> None:
+def _copy_item(item: Item, new: Path, earlier: Path, *, copied_until_us: int) -> None:
     """Copy what has changed in an item.
 
     Args:
         new: The place at which changed files wait.
         earlier: The item's place in the backup; a ledger is extended there.
+        copied_until_us: The earlier backup has all changes before this time. [µs since 1970]
 
     Raises:
         RefusedError: The copy would replace a good key, journal or book of receipts.
@@ -223,6 +232,8 @@ def _copy_item(item: Item, new: Path, earlier: Path) -> None:
             copy_journal(source, new)
         case ItemKind.KEY | ItemKind.FILE:
             copy_file(source, new)
+        case ItemKind.JOURNAL if _is_unchanged(source, earlier, until_us=copied_until_us):
+            pass
         case ItemKind.JOURNAL:
             copy_journal(source, new)
             starts = checked_starts(new, name=source)
@@ -231,9 +242,15 @@ def _copy_item(item: Item, new: Path, earlier: Path) -> None:
             if earlier.exists() and not _first_notes(earlier).items() <= _first_notes(new).items():
                 raise RefusedError(f"{source} is not the journal in the earlier backup: {ADVICE}")
         case ItemKind.RECEIPTS:
-            _copy_receipts(source, new, earlier)
+            _copy_receipts(source, new, earlier, copied_until_us=copied_until_us)
         case ItemKind.LEDGER:
             asyncio.run(back_up(source, earlier, progress=AuditProgress("copied")))
+
+
+def _is_unchanged(database: Path, copy: Path, *, until_us: int) -> bool:
+    """Return whether a SQLite file was last written before a time, and its copy has that state."""
+    changed_ns = journal_changed_ns(database)
+    return changed_ns < until_us * 1_000 and copy.exists() and copy.stat().st_mtime_ns == changed_ns
 
 
 def _check_names(source: Path, earlier: Path) -> None:
@@ -266,26 +283,25 @@ def _first_notes(journal: Path) -> dict[str, bytes]:
         return reader.named_notes(FIRST_START_NOTE, f"{PERIOD_NOTE}{0:06}")
 
 
-def _copy_receipts(source: Path, new: Path, earlier: Path) -> None:
+def _copy_receipts(source: Path, new: Path, earlier: Path, *, copied_until_us: int) -> None:
     """Copy what has changed in a folder of receipts; see `_copy_item`."""
-    earlier.mkdir(parents=True, exist_ok=True)
-    if ReceiptBook(source).exists():  # First, so that each of its receipts has its proof.
-        copy_journal(source / BOOK_FILE, new / BOOK_FILE)
-        if ReceiptBook(new).lacks_documents_of(ReceiptBook(earlier)):
-            raise RefusedError(
-                f"{source / BOOK_FILE} lacks receipts that the earlier backup has: {ADVICE}"
-            )
+    book = source / BOOK_FILE
+    has_same_book = _is_unchanged(book, earlier / BOOK_FILE, until_us=copied_until_us)
+    # First, so that each of its receipts has its proof.
+    if ReceiptBook(source).exists() and not has_same_book:
+        copy_journal(book, new / BOOK_FILE)
+        has_earlier_book = ReceiptBook(earlier).exists()
+        if has_earlier_book and ReceiptBook(new).lacks_documents_of(ReceiptBook(earlier)):
+            raise RefusedError(f"{book} lacks receipts that the earlier backup has: {ADVICE}")
 
-    for file in filter(Path.is_file, source.glob("[!.]*")):
-        copy = earlier / file.name
-        if file.name.startswith(BOOK_FILE):
-            continue
-        if file.name == GIVEN_BACK_FILE and copy.exists():  # It may have begun again after a loss.
-            lines = dict.fromkeys(copy.read_bytes().splitlines() + file.read_bytes().splitlines())
-            new.mkdir(parents=True, exist_ok=True)
-            write_whole(new / file.name, b"\n".join(lines))
-        elif not copy.exists() or copy.stat().st_size != file.stat().st_size:
-            copy_file(file, new / file.name)
+    sizes = file_sizes(source)
+    copied = file_sizes(earlier)
+    changed = {name for name, _ in sizes.items() - copied.items() if not name.startswith(BOOK_FILE)}
+    copy_drafts(changed, source, new)
+    if GIVEN_BACK_FILE in sizes and GIVEN_BACK_FILE in copied:  # It may have begun again.
+        texts = [(each / GIVEN_BACK_FILE).read_bytes() for each in (earlier, source)]
+        lines = dict.fromkeys(line for text in texts for line in text.splitlines())
+        write_whole(new / GIVEN_BACK_FILE, b"\n".join(lines))
 
 
 def left_out(manifest: BackupManifest) -> Iterator[str]:
