@@ -42,6 +42,10 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """What the car does, in a few words."""
     balance: int | None = None
     """The money on the card, with the unused part of holds; None if unknown. [base units]"""
+    held: int = 0
+    """The card's money on hold. [base units]"""
+    held_until_us: int = 0
+    """When its last hold ends; 0 without one. [µs since 1970]"""
     limit_left: int | None = None
     """What the owner's limits still allow; None without limits. [base units]"""
     signal_us: int = 0

@@ -234,6 +234,10 @@ class CarStatus(msgspec.Struct, frozen=True, kw_only=True):
     """Its latest purchase or refusal, as a sentence; empty if there was none."""
     latest_us: int = 0
     """When that was; 0 if there was none. [µs since 1970]"""
+    held: int = 0
+    """Its money on hold; `balance` includes what its running purchases leave of it. [base units]"""
+    held_until_us: int = 0
+    """When its last hold ends; 0 without one. [µs since 1970]"""
 
 
 class RunStatus(msgspec.Struct, frozen=True, kw_only=True):

@@ -19,6 +19,7 @@ from tangleway.dashboard.model import (
 )
 from tangleway.dashboard.status import car_statuses
 from tangleway.negotiation import SELLERS
+from tangleway.runtime import HeldMoney
 
 
 def summary(model: Model, *further: str, paths: Mapping[str, str] | None = None) -> Iterator[str]:
@@ -115,6 +116,7 @@ def _car_lines(model: Model) -> Iterator[str]:
         age_s = car.signal_age_s
         facts = (
             "" if car.balance is None else f"balance {format_sum(car.balance)}",
+            str(HeldMoney(car.held, car.held_until_us) or ""),
             "" if car.limit_left is None else f"{format_sum(car.limit_left)} left of its limit",
             car.activity,
             "no signal yet" if age_s is None else f"last signal {rough_duration(round(age_s))} ago",

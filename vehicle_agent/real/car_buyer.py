@@ -32,6 +32,7 @@ from tangleway.negotiation.arrears import arrears_in
 from tangleway.runtime import (
     Advert,
     BuyerSession,
+    HeldMoney,
     JournalNotes,
     Wallet,
     physics_s,
@@ -266,7 +267,8 @@ class CarBuyer(CardBuyer):
 
         detail = f", and {format_cost(kept)} must stay for the way home" if kept else ""
         owner = "the card has" if balance <= left else "the spending limits leave"
-        shortage = f"{owner} only {format_cost(min(balance, left))}{detail}"
+        held = await self.held() if balance <= left else HeldMoney()
+        shortage = f"{owner} only {format_cost(min(balance, left))}{held.addition}{detail}"
 
         limits = offer.terms.limits
         if money > 0:
@@ -281,7 +283,9 @@ class CarBuyer(CardBuyer):
         if offer.is_open:
             await self.decline(offer, LOW_CARD if balance <= left else ABOVE_LIMITS)
 
-        raise LowCardError.of(balance, detail) if balance <= left else OverLimitError(shortage)
+        if balance <= left:
+            raise LowCardError.of(balance, detail, held=held)
+        raise OverLimitError(shortage)
 
     async def _cut_to(self, offer: PricedOffer, money: int, *, shortage: str) -> PricedOffer:
         return dataclasses.replace(await self._within(offer, money), shortage=shortage)

@@ -27,7 +27,7 @@ from tangleway.alerts.local_reports import (
     write_report,
 )
 from tangleway.alerts.problem import Problem
-from tangleway.runtime import end_tasks
+from tangleway.runtime import HeldMoney, end_tasks, reclaim_expired_holds
 from tangleway.runtime.own_checks import OwnChecks
 from tangleway.supervision.notifier import Recipient
 from tangleway.supervision.own_notifications import posting
@@ -60,6 +60,9 @@ class OwnerReport:
         self._runtime = car.buyer.runtime
         self._title = title
         self._balance: int | None = None
+        self._held = HeldMoney()
+        self._held_state: tuple[int, int] | None = None
+        """The account's balance and sequence number when its holds were read."""
         self._earlier = LocalReport()  # That of the previous run.
         self._checks = OwnChecks(self._runtime)
         self._began_us = self._runtime.clock.now_us()
@@ -100,6 +103,8 @@ class OwnerReport:
             alerts=tuple(fault_alerts(self.faults())),
             activity=self._activity(),
             balance=self._balance,
+            held=self._held.amount,
+            held_until_us=self._held.until_us,
             limit_left=budget.left() if budget.has_limit else None,
             signal_us=max(signals.heard_us, signals.located_us),
             latest=outcome.latest,
@@ -111,7 +116,10 @@ class OwnerReport:
         car = self._car
         faults: dict[str, Problem | None] = {}
         if self._balance is not None and self._balance < car.budget.daily_need():
-            low = LowCardError.of(self._balance, ", less than a day may need")
+            if self._held and self._held_state:
+                low = LowCardError.of(self._held_state[0], held=self._held)
+            else:
+                low = LowCardError.of(self._balance, ", less than a day may need")
             faults["card"] = CARD_LOW.quoting(str(low).replace("the card", "it", 1))
         if self._runtime.clock.now_us() - self._began_us >= CONNECTING_US:
             faults["signals"] = CAR_SOURCE_LOST.quoting_any(car.signals.source_problem)
@@ -135,6 +143,12 @@ class OwnerReport:
             account = await self._runtime.questions.account(self._runtime.wallet.public_key)
             self._balance = account.balance + max(held, self._car.budget.unused_holds())
             self._checks.record_answer()
+            if (state := (account.balance, account.next_sequence)) != self._held_state:
+                self._held = await self._car.buyer.held()
+                self._held_state = state
+            if self._held and self._held.until_us <= self._runtime.clock.now_us():
+                await reclaim_expired_holds(self._runtime)
+                self._held_state = None
 
     async def _follow_balance(self) -> None:
         while True:

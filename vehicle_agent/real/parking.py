@@ -97,6 +97,12 @@ class CarParkVisit:
         return self.visit.record.order.place == PAID_LATER
 
     @property
+    def _is_from_backup(self) -> bool:
+        """Whether the saved stay is older than a restore: the car may be on a later one by now."""
+        restored = self._buyer.runtime.restored
+        return restored is not None and self.visit.record.began_us < restored.restored_at_us
+
+    @property
     def _stay(self) -> bytes:
         """The id by which the car park knows the stay. After the exit, it uses the account."""
         return self.visit.stay.entry if self.visit.stay else UNKNOWN_STAY
@@ -154,7 +160,7 @@ class CarParkVisit:
                 return offer
             await self._buyer.decline(offer, "the car asks for less time")
         if money == balance:
-            raise LowCardError.of(balance)
+            raise LowCardError.of(balance, held=await self._buyer.held())
         raise OverLimitError(f"the spending limits leave only {format_cost(money)}")
 
     async def _begin(self, offer: PricedOffer) -> None:
@@ -212,7 +218,7 @@ class CarParkVisit:
         # If another car has taken this one's exit long ago, only a lost ticket gets it out.
         is_at_exit = offer.order.car is not None and offer.order.car.is_at_barrier
         is_inside = self.visit.entry or (is_at_exit and not self.is_seen_out)
-        if offer.terms.place == NO_BAY and not is_inside:
+        if offer.terms.place == NO_BAY and (self._is_from_backup or not is_inside):
             await self._buyer.decline(offer, "the car wants no lost ticket")
             raise OfferRefusedError(
                 "this card has no parking session there: pay with the ticket, or by phone"

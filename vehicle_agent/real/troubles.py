@@ -6,6 +6,7 @@ import msgspec
 
 from ledger_core import UnavailableError, format_cost, money_noun
 from tangleway.buying import EmptyCardError, OverLimitError
+from tangleway.runtime import HeldMoney
 from vehicle_agent.errors import LossLimitError
 
 
@@ -13,8 +14,10 @@ class LowCardError(OverLimitError):
     """The card has too little money, whatever the owner's limits are."""
 
     @classmethod
-    def of(cls, balance: int, detail: str = "") -> "LowCardError":
-        """Return the error for a balance. [base units]"""
+    def of(cls, balance: int, detail: str = "", *, held: HeldMoney | None = None) -> "LowCardError":
+        """Return the error for a balance, and the money on hold beside it. [base units]"""
+        if held:
+            return cls(f"{held.on_card(balance)}{detail}: wait until that comes back, or top up")
         has = f"has only {format_cost(balance)}{detail}" if balance else "is empty"
         return cls(f"the card {has}: ask its issuer to add {money_noun()}")
 

@@ -29,7 +29,7 @@ from tangleway.operations.folders.network_folder import KnownNetwork, node_in
 from tangleway.operations.folders.owners_network import joined_network
 from tangleway.operations.folders.treasury_keys import treasury_keys
 from tangleway.operations.sites.layout import whole_site
-from tangleway.runtime import LedgerSettings
+from tangleway.runtime import HeldMoney, LedgerSettings, SystemClock, held_money
 from tangleway.settings import FilePath, load, read_key, read_table
 from tangleway.wallet import Teller
 
@@ -71,7 +71,7 @@ def cash_out(
     owner = owner_at(seller)
     node = owner.network.node
     network = owner.network.name
-    treasury, balances = run_with_node(node, network, partial(_look_up, owner=owner))
+    treasury, balances, held = run_with_node(node, network, partial(_look_up, owner=owner))
 
     made = []
     for name, share in _shares(amount, balances).items():
@@ -85,10 +85,14 @@ def cash_out(
             verb = "sent" if no_wait else "cashed out"
             say(f"{name} has {verb} {format_money(share)}, with the reference {reference}")
 
+    if not json:
+        for name, each in held.items():
+            if each:
+                say(f"{name} also has {each}")
     if json:
         say_json({"schema": "tangleway.ledger.cash-out/1", "cash_outs": made}, indent=2)
     elif made:
-        say("the treasurer finds it in the month's statement, and owes you a bank transfer")
+        say("the treasurer finds it in the month's statement, which shows what is due to you")
     else:
         say("there is nothing to cash out")
 
@@ -114,8 +118,8 @@ def _shares(typed: str, balances: dict[str, int]) -> dict[str, int]:
 
 async def _look_up(
     client: LedgerClient, teller: Teller, *, owner: AccountOwner
-) -> tuple[bytes, dict[str, int]]:
-    """Return the treasury's current key, and the owner's balances."""
+) -> tuple[bytes, dict[str, int], dict[str, HeldMoney]]:
+    """Return the treasury's current key, the owner's balances, and its money on hold."""
     await teller.network_number()
     treasury = (await treasury_keys(client, owner.folder))[-1]
     if not await client.is_treasury(treasury):
@@ -126,7 +130,10 @@ async def _look_up(
     keys = owner.accounts.items()
     for _, key in keys:
         client.prove(key)
-    return treasury, {name: (await client.account(key.public_key)).balance for name, key in keys}
+    now_us = SystemClock().now_us()
+    balances = {name: (await client.account(key.public_key)).balance for name, key in keys}
+    held = {name: await held_money(client, key.public_key, now_us=now_us) for name, key in keys}
+    return treasury, balances, held
 
 
 def owner_at(path: Path) -> AccountOwner:

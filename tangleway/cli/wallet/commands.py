@@ -5,22 +5,31 @@ No option accepts a secret. Each verb raises the errors of the wallet, its files
 
 import os
 from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 from typer import Argument, Option
 
-from ledger_core import AmountError, Currency, KeyPair, currency_in_use, format_money
+from ledger_core import (
+    AmountError,
+    Currency,
+    KeyPair,
+    TanglewayError,
+    Verdict,
+    currency_in_use,
+)
 from tangleway.basics.add_ons import ADD_ONS
-from tangleway.basics.terminal_lines import say, say_json
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.buying import PrepaidCard, read_card
 from tangleway.cli.arguments.lazy_verbs import lazy_group
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.wallet import report, secrets
 from tangleway.cli.wallet.finality import NoWait, pay_finally
 from tangleway.cli.wallet.node import pay_written, run_with_node
-from tangleway.node import Account, LedgerClient
+from tangleway.node import LedgerClient
 from tangleway.operations.folders.card_node import node_of_card
 from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
 from tangleway.operations.folders.network_folder import KnownNetwork
@@ -30,6 +39,7 @@ from tangleway.operations.networks.addresses import (
     node_address,
     public_key as public_key_of,
 )
+from tangleway.runtime import HeldMoney, SystemClock, held_money
 from tangleway.settings import SettingsError, read_key, write_key
 from tangleway.wallet import (
     AccountGroup,
@@ -49,6 +59,7 @@ from tangleway.wallet import (
     reseal_keystore,
     statement,
 )
+from tangleway.wallet.errors import PaymentDeclinedError
 
 ALL = "all"
 """The amount that means the account's whole balance."""
@@ -258,7 +269,7 @@ def show(
     network, opened = _open_network_and_group(wallet, password_file, network=network, group=purse)
     indexes = range(index, index + count)
     keys = [opened.account(each) for each in indexes]
-    states: Sequence[Account | None] = [None] * count
+    states: Sequence[report.AccountMoney | None] = [None] * count
     if server:
         states = run_with_node(
             server, network, lambda client, teller: _fetch_accounts(client, teller, keys)
@@ -378,9 +389,22 @@ def pay_and_report(
             return await teller.sweep(payer, payee)
         return await pay_written(teller, payer, payee, amount=amount)
 
-    payment = pay_finally(network.node.asked_by(payer), network.name, pay, no_wait=no_wait)
+    def held_money_of_payer() -> HeldMoney | None:
+        with suppress(TanglewayError):  # The payment's result matters more.
+            look = partial(_fetch_accounts, keys=[payer])
+            return run_with_node(network.node.asked_by(payer), network.name, look)[0].held
+        return None
+
+    try:
+        payment = pay_finally(network.node.asked_by(payer), network.name, pay, no_wait=no_wait)
+    except PaymentDeclinedError as error:
+        if error.verdict is Verdict.INSUFFICIENT_FUNDS and (held := held_money_of_payer()):
+            remark(f"tangleway: the account also has {held}")
+        raise
     facts = report.payment_facts(payment, payer.public_key, payee, network=network.name)
-    _print_facts("send", facts, report.payment_lines(facts, is_final=not no_wait), json=json)
+    held = held_money_of_payer() if amount == ALL and not json else None
+    lines = report.payment_lines(facts, is_final=not no_wait, held=held)
+    _print_facts("send", facts, lines, json=json)
 
 
 @verbs.command(epilog="Example: tangleway wallet history --node tcp://127.0.0.1:5600 --node-key …")
@@ -427,15 +451,16 @@ def history(
         owner = opened.account(index)
     key = owner.public_key
 
-    async def look(client: LedgerClient, teller: Teller) -> tuple[list[StatementLine], Account]:
-        await teller.network_number()
-        entries = await statement(client, key, after=after, latest=latest)
-        return entries, await client.account(key)
+    async def look(
+        client: LedgerClient, teller: Teller
+    ) -> tuple[list[StatementLine], report.AccountMoney]:
+        (state,) = await _fetch_accounts(client, teller, [owner])
+        return await statement(client, key, after=after, latest=latest), state
 
     entries, state = run_with_node(server.asked_by(owner), network, look)
     facts = {
         "address": encode_address(key, network=network),
-        "balance": state.balance,
+        **report.money_facts(state),
         "entries": [report.entry_facts(entry, network=network) for entry in entries],
     }
     _print_facts("history", facts, report.entry_lines(entries, state, network=network), json=json)
@@ -488,25 +513,24 @@ def _show_key_file(
 
 def _account_facts(key: KeyPair, network: str, server: NodeAddress | None) -> dict[str, Any]:
     """Return the address of an account, and its balance if there is a node."""
-    balance = None
+    state = None
     if server is not None:
         (state,) = run_with_node(
             server, network, lambda client, teller: _fetch_accounts(client, teller, [key])
         )
-        balance = state.balance
     address = encode_address(key.public_key, network=network)
     return {
         "network": network,
         "address": address,
         "public_key": key.public_key.hex(),
-        "balance": balance,
+        **report.money_facts(state),
     }
 
 
 def _print_account(facts: dict[str, Any], key_file: Path | None, *, json: bool) -> None:
     lines = [f"{name:<8} {facts[name]}" for name in ("network", "address")]
     if facts["balance"] is not None:
-        lines.append(f"balance  {format_money(facts['balance'])}")
+        lines.append(f"balance  {report.money_text(facts)}")
     _print_facts("show", facts | {"key_file": key_file and str(key_file)}, lines, json=json)
 
 
@@ -564,12 +588,19 @@ def _open_network_and_group(
 
 async def _fetch_accounts(
     client: LedgerClient, teller: Teller, keys: Sequence[KeyPair]
-) -> list[Account]:
+) -> list[report.AccountMoney]:
     """Return the state of accounts, after checking that the node belongs to the same network."""
     await teller.network_number()  # Raises if the node has another network's ledger.
     for key in keys:
         client.prove(key)
-    return [await client.account(key.public_key) for key in keys]
+    now_us = SystemClock().now_us()
+    return [
+        report.AccountMoney(
+            await client.account(key.public_key),
+            await held_money(client, key.public_key, now_us=now_us),
+        )
+        for key in keys
+    ]
 
 
 def _print_new_wallet(

@@ -36,6 +36,8 @@ class RosterRow(msgspec.Struct, kw_only=True):
     activity: str = ""
     sold_today: int | None = None
     balance: int | None = None
+    held: int = 0
+    held_until_us: int = 0
     limit_left: int | None = None
     latest: str = ""
     """A car's latest purchase or refusal, as a sentence."""
@@ -136,6 +138,8 @@ def _car_rows(model: Model) -> Iterator[RosterRow]:
             heard_us=car.signal_us,
             activity="" if model.alerts.has(AlertCode.SILENT, name) else car.activity,
             balance=car.balance,
+            held=car.held,
+            held_until_us=car.held_until_us,
             limit_left=car.limit_left,
             latest=car.latest,
             latest_us=car.latest_us,

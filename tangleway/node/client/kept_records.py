@@ -64,6 +64,11 @@ class KeptRecords:
             payload = self._records.pop(next(iter(self._records)))
             self._payloads_size -= len(payload or b"")
 
+    def drop(self, record: bytes) -> None:
+        """Remove a record without a payload, so that it is never submitted again."""
+        self._records.pop(record, None)
+        self._lost.pop(record, None)
+
     def mark_lost(self) -> None:
         """Record that the node may have lost any of the records.
 

@@ -12,6 +12,11 @@ from .history import (
     latest_with_partner as latest_with_partner,
     own_since as own_since,
 )
+from .holds import (
+    HeldMoney as HeldMoney,
+    held_money as held_money,
+    open_holds as open_holds,
+)
 from .payment_fate import (
     ACCEPTED as ACCEPTED,
     PaymentFate as PaymentFate,
@@ -25,6 +30,7 @@ from .port import (
     InstantBalances as InstantBalances,
     LedgerPort as LedgerPort,
     LinkedLedger as LinkedLedger,
+    ReconnectingLedger as ReconnectingLedger,
     TransactionLike as TransactionLike,
     is_private as is_private,
     prove_key as prove_key,

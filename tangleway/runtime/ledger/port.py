@@ -169,6 +169,15 @@ class LinkedLedger(Protocol):
 
 
 @runtime_checkable
+class ReconnectingLedger(Protocol):
+    """A connection to a real node, which may come back with an older ledger."""
+
+    @property
+    def connections(self) -> int:
+        """The number of connections so far."""
+
+
+@runtime_checkable
 class BackwardLedger(Protocol):
     """A ledger connection that can read an account's history from its end."""
 

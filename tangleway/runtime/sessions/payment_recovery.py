@@ -3,7 +3,7 @@
 Both sides have saved the signed records in their journals, and submit them again. If a record can
 no longer be accepted, because it has expired or names lost records, the buyer makes a new transfer
 for the same terms. The seller looks for that transfer. Until it finds the transfer, it books the
-payment as lost.
+payment as lost. If only the hold has returned, the buyer signs its voucher again.
 
 Nobody pays twice, even if a node denies a payment. An account has only one record for each sequence
 number. So a new payment is signed only with the old number, or after a quorum has signed another
@@ -82,6 +82,8 @@ class LostPayments:
             answer = await self._runtime.questions.hold(memory.hold)
             status = answer.value if isinstance(answer, Found) else None
             if status is not None and status.closed_by is not None:
+                if memory.role is Role.SELLER and await self._is_unpaid(memory, status.closed_by):
+                    raise _lost_payment_error(memory)
                 return status.closed_by
             can_reclaim = (
                 memory.role is Role.BUYER and status is not None and self._has_hold_ended(memory)
@@ -102,6 +104,10 @@ class LostPayments:
                 "the node has lost the payment; other agents may submit it again"
             )
 
+        # A hold must not return without its settlement.
+        if settlement := await self._settle_again(memory, signed[-1]):
+            return settlement
+
         # They can no longer be accepted, so the buyer makes a new payment.
         # A buyer that was restored from a backup may have made it already.
         if replacement := await self._find_replacement_id(memory, signed[-1]):
@@ -114,6 +120,25 @@ class LostPayments:
         """Delete the journal entry of a repeated payment, because it is final now."""
         if self._lost_since_s.pop(bytes.fromhex(dialogue), None) is not None:
             await self._runtime.journal.note(RENEWED_NOTE + dialogue, None)
+
+    async def _is_unpaid(self, memory: DialogueState, closing: bytes) -> bool:
+        """Return whether the hold of a paid session was closed without a payment instead."""
+        if memory.end is not DialogueEnd.SETTLED:
+            return False
+        answer = await self._runtime.questions.transaction(closing)
+        return isinstance(answer, Found) and answer.value.record["kind"] != Kind.SETTLE
+
+    async def _settle_again(self, memory: DialogueState, voucher: Records) -> bytes | None:
+        """Close a buyer's open hold with a new voucher, and return its id; None if that fails."""
+        runtime = self._runtime
+        is_own = voucher["issuer"].tobytes() == runtime.wallet.public_key
+        if not is_own or voucher["kind"] != Kind.SETTLE:
+            return None
+        if await runtime.questions.open_hold(memory.hold) is None:
+            return None
+        new = await runtime.wallet.sign_voucher_again(voucher)
+        (answer,) = await runtime.questions.submit(new.reshape(1))
+        return _id_of(new) if answer.verdict in ACCEPTED else None
 
     async def _release_or_reclaim_hold(self, memory: DialogueState, *, is_open: bool) -> bytes:
         """Return a hold's money to the payer again, because the record that did this was lost."""

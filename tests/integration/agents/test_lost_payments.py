@@ -205,6 +205,22 @@ async def test_seller_resubmits_the_lost_hold_of_a_buyer_that_is_offline(town: T
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
 
 
+async def test_hold_that_returns_without_its_settlement_is_settled_again(town: Town) -> None:
+    """The voucher names a record that nobody resubmits."""
+    async with town.playing(limit_s=2_000), open_shop(town, charger()), shopper(town) as anna:
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
+        await anna.runtime.wallet_of(key_of("gate")).void(0)
+        anna.runtime.wallet._parents_by_hold.clear()
+        cost = (await session.result()).paid
+        lose(town)
+        town.ledger.offline = 0
+        assert [await proved(town, name) for name in ("anna", "mill")] == [Kind.SETTLE] * 2
+
+    assert town.ledger.kinds() == [Kind.HOLD, Kind.SETTLE]
+    assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
+
+
 async def test_lost_charge_payment_whose_hold_has_expired_is_paid_by_transfer(town: Town) -> None:
     """Both journals name the transaction that replaces it."""
     async with town.playing(limit_s=9_000), open_shop(town, charger()), shopper(town) as anna:

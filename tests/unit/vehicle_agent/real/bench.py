@@ -9,7 +9,7 @@ from scenarios.simulation.clock import SimulatedClock
 from scenarios.simulation.loop import VirtualLoop
 from tangleway.alerts.faults import Faults
 from tangleway.negotiation import Phase
-from tangleway.runtime import Entry, MemoryJournal
+from tangleway.runtime import Entry, HeldMoney, MemoryJournal
 from tests.support.dialogues.cast import BUYER, NOW_US
 from tests.support.town.home_car import CarData
 from tests.unit.vehicle_agent.real.scripted_sellers import east, entry_of
@@ -70,10 +70,12 @@ class CarBench:
         self.clock = SimulatedClock(self.loop, began_us=NOW_US, began_simulated_s=0, speed=1)
         self.sellers, self.adverts, self.lines, self.log = {}, {}, [], []
         self.balance, self.has_ledger = 100 * TOKEN, True
+        self.held = HeldMoney()
         self._settings, self._running = USUAL, None
         self.runtime = SimpleNamespace(
             boot=0,
             folder=None,
+            restored=None,
             currency=None,
             faults=Faults(),
             key_pair=BUYER,
@@ -115,6 +117,7 @@ class CarBench:
         self._settings, self.signals = self._settings | settings, CarData(self.clock)
         buyer = CarBuyer(self.runtime, SimpleNamespace(ask=self._ask, resume=self._resume))
         buyer.reaches_ledger, buyer._release_old_holds = self._reaches_ledger, _nothing
+        buyer.held = self._held
         parts = {"report": self.lines.append, "charge_request": wish, "signals": self.signals}
         self.agent = RealCar(CarSettings(**self._settings), buyer, **parts)
         self._stopping = asyncio.Event()
@@ -195,8 +198,11 @@ class CarBench:
     async def _reaches_ledger(self):
         return self.has_ledger
 
+    async def _held(self):
+        return self.held
+
     async def _account(self, _):
-        return SimpleNamespace(balance=await self._balance())
+        return SimpleNamespace(balance=await self._balance(), next_sequence=0)
 
     async def _balance(self):
         if not self.has_ledger:

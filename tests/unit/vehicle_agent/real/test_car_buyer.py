@@ -5,9 +5,10 @@ from contextlib import suppress
 import pytest
 from msgspec.structs import replace
 
-from ledger_core import TOKEN
+from ledger_core import TOKEN, RefusedError
 from tangleway.buying import SOLD_BY, EmptyCardError, OverLimitError, PurchaseOrder
 from tangleway.negotiation import Service
+from tangleway.runtime import HeldMoney
 from tests.unit.vehicle_agent.real.bench import spending_limits
 from tests.unit.vehicle_agent.real.scripted_sellers import (
     ScriptedCarPark,
@@ -48,6 +49,16 @@ def test_charge_is_reduced_to_leave_money_for_tolls(
     car.start(purse=spending_limits(daily_spend_max=limit))
     assert buy(car, mill, energy_wh=50_000) == held
     assert mill.running.needs.energy_wh == (50_000 if takes_counters else held * 2_500)
+
+
+@pytest.mark.parametrize(("balance", "free"), [(0, "nothing"), (0.6, "only 0.6")])
+def test_card_with_money_on_hold_is_not_called_empty(car, mill, balance, free):
+    ScriptedCarPark(car)
+    car.balance, mill.takes_counters = round(balance * TOKEN), False
+    car.held = HeldMoney(24 * TOKEN, 86_400 * 10**6)
+    car.start()
+    with pytest.raises(RefusedError, match=f"has {free}.* 24 tokens on hold until 1970-01-02"):
+        ask(car, mill)
 
 
 @pytest.mark.parametrize(("at_most", "limit"), [(3, 10), (10, 3)])

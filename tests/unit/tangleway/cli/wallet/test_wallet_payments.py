@@ -9,11 +9,12 @@ from typing import NoReturn, Self
 
 import pytest
 
-from ledger_core import KeyPair
+from ledger_core import KeyPair, hold, record_ids, release
 from tangleway.cli.command import run_command
 from tangleway.cli.wallet import commands as wallet, node as wallet_node, secrets as wallet_secrets
-from tangleway.cli.wallet.report import entry_lines
+from tangleway.cli.wallet.report import AccountMoney, entry_lines
 from tangleway.operations.networks.addresses import node_address
+from tangleway.runtime import HeldMoney
 from tangleway.settings import write_key
 from tangleway.wallet import (
     AccountGroup,
@@ -115,6 +116,25 @@ def test_show_prints_balances_and_marks_unused_accounts(
     assert "balance  0 tokens, not used yet\n" in shown
 
 
+def test_money_on_hold_is_shown_beside_each_balance_until_it_is_released(ledger, capsys):
+    held = ledger.sign(hold, ACCOUNT_GROUP.main, target=STRANGER.public_key, amount=20)
+    ledger.apply(held.reshape(1))
+    words = "0.00002 tokens on hold until 2027-01-15 08:01 UTC"
+    for verb in (["show"], ["history"], ["send", own(1), "all"]):
+        assert run(*verb) == 0
+        assert words in capsys.readouterr().out
+    assert run("send", own(1), "0.000001") == 4
+    assert words in capsys.readouterr().err
+    assert run("show", "--json") == 0
+    [row] = json.loads(capsys.readouterr().out)["accounts"]
+    assert (row["balance"], row["held"], row["held_until_us"]) == (0, 20, 1_800_000_060 * 10**6)
+
+    released = ledger.sign(release, STRANGER, hold_id=record_ids(held).tobytes())
+    ledger.apply(released.reshape(1))
+    assert run("show") == 0
+    assert "balance  0.00002 tokens\n" in capsys.readouterr().out
+
+
 def test_history_lists_payments_in_tokens_as_text_and_in_base_units_as_json(
     ledger: MemoryClient, capsys: Output
 ) -> None:
@@ -145,7 +165,7 @@ def test_history_works_with_a_key_file_instead_of_a_wallet(
 
 async def test_empty_history_prints_no_payments_yet_instead_of_a_table() -> None:
     state = await MemoryLedger().account(STRANGER.public_key)
-    lines = entry_lines([], state, network=NETWORK)
+    lines = entry_lines([], AccountMoney(state, HeldMoney()), network=NETWORK)
     assert lines == ["No payments yet.", "", "balance: 0 tokens"]
 
 

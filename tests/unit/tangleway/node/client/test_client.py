@@ -485,6 +485,26 @@ async def test_transactions_lost_by_the_node_are_resubmitted(tmp_path: Path, ask
 
 
 @pytest.mark.heavy
+@pytest.mark.parametrize("is_settled", [True, False])
+async def test_lost_hold_is_resubmitted_only_if_it_was_still_open(tmp_path, is_settled):
+    async def vouched() -> Finality:
+        return Finality(size=1, final_size=1, signatures=2, quorum=2, note=b"", final_note=b"")
+
+    hold = held(0)
+    async with AsyncExitStack() as stack:
+        async with serving(tmp_path / "lost") as served, served.client() as seller:
+            client = await stack.enter_async_context(served.client())
+            client.checkpoint = vouched
+            await client.submit(hold)
+            if is_settled:
+                await seller.submit(closed(id_of(hold), "settle"))
+            assert (await client.hold(id_of(hold))).open is not is_settled
+        async with serving(tmp_path / "new", endpoint=served.endpoint):
+            assert (await client.info()).size == 1
+            assert (await client.account(ANN.public_key)).next_sequence == (0 if is_settled else 1)
+
+
+@pytest.mark.heavy
 async def test_client_keeps_submitting_to_a_restarted_node_that_lost_nothing(
     tmp_path: Path,
 ) -> None:

@@ -1,0 +1,132 @@
+"""Closes the holds for a seller that belong to none of its running sales.
+
+A restored ledger may have a hold without the record that closed it, and a restored journal may lack
+the sale. The buyer's money would then stay reserved until the hold ends, which may take days. So
+the seller submits the sale's last voucher again. If it has none that the ledger accepts, it
+releases the hold.
+"""
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+
+from ledger_core import Hold, RefusedError, UnavailableError, format_sum, parse_records
+from ledger_core.units import S_PER_DAY, US_PER_S
+from tangleway.negotiation import HOLD_DAYS_MAX, DialogueState, is_hold_of
+from tangleway.runtime.clock import physics_s
+from tangleway.runtime.journal.archive import stream_sales
+from tangleway.runtime.ledger import ACCEPTED, Found, ReconnectingLedger, latest_first, open_holds
+from tangleway.runtime.runtime import Runtime
+from tangleway.runtime.sessions.payment_recovery import OTHERS_S
+
+SEARCH_INTERVAL_S = 60.0
+"""[real s]"""
+
+GRACE_S = 2 * OTHERS_S
+"""How long a hold stays open after it was found. Its buyer may still settle it, and then the seller
+gets its money. [real s]"""
+
+HOLDS_MAX = 1_024
+"""Maximum number of open holds that are followed; four for each outlet of the largest site."""
+
+
+class StrayHolds:
+    """Searches one of a seller's ledgers.
+
+    Args:
+        runtime: The seller on that ledger.
+        running: Returns the sales that have not ended.
+    """
+
+    def __init__(self, runtime: Runtime, running: Callable[[], Iterable[DialogueState]]) -> None:
+        self._runtime = runtime
+        self._running = running
+        self._connections = 0
+        self._searched = -1
+        """The last position that was searched."""
+        self._holds: dict[bytes, Hold] = {}
+        self._stray_since_s: dict[bytes, float] = {}
+
+    async def run(self) -> None:
+        """Close such holds until cancelled. A simulated ledger has none, unless it was restored."""
+        runtime = self._runtime
+        is_real = isinstance(runtime.ledger, ReconnectingLedger)
+        while (is_real and not runtime.settings.clock.epoch_us) or runtime.restored:
+            await runtime.clock.sleep(SEARCH_INTERVAL_S)
+            with suppress(RefusedError, UnavailableError):
+                await self._search()
+                await self._close_strays()
+
+    async def _search(self) -> None:
+        """Add the holds that are new. After a reconnection, the ledger may be an older one."""
+        runtime = self._runtime
+        ledger = runtime.ledger
+        own = runtime.wallet.public_key
+        if isinstance(ledger, ReconnectingLedger) and ledger.connections != self._connections:
+            self._connections = ledger.connections
+            self._searched = -1
+
+        if self._searched >= 0:  # Usually nothing is new, and this answer is short.
+            news = await runtime.questions.history(own, after=self._searched)
+            if isinstance(news, Found) and not news.value:
+                return
+        if (latest := await anext(latest_first(ledger, own), None)) is None:
+            return
+        now_us = runtime.clock.now_us()
+        async for hold in open_holds(ledger, own, now_us=now_us, after=self._searched):
+            if hold.payee == own and hold.ends_at > now_us:
+                if len(self._holds) >= HOLDS_MAX and hold.id not in self._holds:
+                    return
+                self._holds[hold.id] = hold
+        self._searched = latest.position
+
+    async def _close_strays(self) -> None:
+        runtime = self._runtime
+        strays = await self._find_strays()
+        now_s = physics_s(runtime.clock)
+        self._stray_since_s = {each.id: self._stray_since_s.get(each.id, now_s) for each in strays}
+        vouchers = await self._vouchers({each.id for each in strays}) if strays else {}
+
+        for hold in strays:
+            if voucher := vouchers.get(hold.id):
+                (answer,) = await runtime.questions.submit(parse_records(voucher))
+                if answer.verdict in ACCEPTED:
+                    continue
+            if now_s >= self._stray_since_s[hold.id] + GRACE_S:
+                answer, _ = await runtime.wallet.release(hold.id)
+                runtime.log.warning(
+                    "releasing a hold without a sale",
+                    amount=format_sum(hold.amount),
+                    verdict=answer.verdict.name,
+                )
+
+    async def _find_strays(self) -> list[Hold]:
+        """Return the open holds without a running sale, and forget the closed ones."""
+        runtime = self._runtime
+        holds = []
+        for hold in _without_sale(self._holds.values(), self._running()):
+            if hold.ends_at > runtime.clock.now_us() and await runtime.questions.open_hold(hold.id):
+                holds.append(hold)
+            else:
+                del self._holds[hold.id]
+        if not holds:
+            return []
+        # A sale that an error has stopped goes on after the next start.
+        entries = await runtime.journal.open_dialogues()
+        return _without_sale(holds, (DialogueState.decode(each.snapshot) for each in entries))
+
+    async def _vouchers(self, holds: set[bytes]) -> dict[bytes, bytes]:
+        """Return the last vouchers of the paid sales with some holds, by the hold's id."""
+        runtime = self._runtime
+        since_us = runtime.clock.now_us() - HOLD_DAYS_MAX * S_PER_DAY * US_PER_S
+        wanted = {each.hex() for each in holds}
+        found = {}
+        async for entry in stream_sales(runtime.journal, max(0, since_us)):
+            if not wanted.isdisjoint(entry.transactions):
+                for voucher in (await runtime.journal.vouchers(entry.dialogue))[-1:]:
+                    found[parse_records(voucher.record)[0]["target"].tobytes()] = voucher.record
+        return found
+
+
+def _without_sale(holds: Iterable[Hold], sales: Iterable[DialogueState]) -> list[Hold]:
+    terms = {each.terms.digest(): each.terms for each in sales if each.terms is not None}
+    return [it for it in holds if not (it.digest in terms and is_hold_of(terms[it.digest], it))]
