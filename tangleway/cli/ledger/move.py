@@ -64,6 +64,7 @@ from tangleway.operations.folders.network_folder import (
 )
 from tangleway.operations.folders.treasury_keys import owners_treasury_keys
 from tangleway.operations.machines.machine import is_machine, member_name
+from tangleway.operations.networks.lost_payments import accept_lost_payments
 from tangleway.operations.networks.new import (
     create_folder_atomically,
     first_record,
@@ -150,10 +151,26 @@ def move(
 def renew(
     folder: NetworkFolder,
     cards: Annotated[list[Path], Argument(metavar="CARD...", help="The card files.")],
+    *,
+    accept_copy: Annotated[
+        bool,
+        Option(
+            "--accept-copy",
+            help="Instead, let these cards, cars or sellers go on with a restored ledger that has"
+            " lost their latest payments.",
+        ),
+    ] = False,
 ) -> None:
     """Write a network's new node, policy and broker into card files."""
     folder = folder.parent if folder.name == INVITATION else folder
     network = KnownNetwork.read(folder)
+    if accept_copy:
+        for file in cards:
+            if accept_lost_payments(file, network):
+                say(f"{file} now accepts the restored ledger: start it again")
+            else:
+                say(f"{file} has no receipts of {network.name} here, so it has nothing to accept")
+        return
     if network.node.policy_file is not None:
         asyncio.run(NetworkFollower(network.node.policy_file).ask_known_operators())
     for file in cards:

@@ -37,6 +37,7 @@ from tangleway.operations.networks.account_names import AccountKind, AccountName
 from tangleway.operations.networks.advertised_names import advertised_names
 from tangleway.operations.networks.cash_out_book import CashOut, CashOutBook
 from tangleway.operations.networks.current_keys import CurrentKeys
+from tangleway.runtime import SystemClock
 from tangleway.runtime.accounts import zone_named
 from tangleway.wallet import Teller
 
@@ -72,7 +73,7 @@ def statement(
     adopt_currency(network.currency)
 
     names = AccountNames(folder)
-    books, cash_outs = read_treasury(network, folder, month_us=days.times_us)
+    books, cash_outs, unconfirmed = read_treasury(network, folder, month_us=days.times_us)
     if unnamed := {*map(books.current_key, books.sellers)} - names.all().keys():
         broker = current_broker(folder, network)
         try:
@@ -80,17 +81,27 @@ def statement(
         except InputError as error:
             remark(f"tangleway: new sellers have no names: {error}")
 
-    result = Statement(books, names.all(), network=network.name, days=days, cash_outs=cash_outs)
+    result = Statement(
+        books,
+        names.all(),
+        network=network.name,
+        days=days,
+        cash_outs=cash_outs,
+        unconfirmed=unconfirmed,
+    )
     if json:
         say_json({"schema": "tangleway.ledger.statement/1", **result.facts()}, indent=2)
     elif (form or format_of(output)) is TableFormat.XLSX:
         sheets = [result.accounts_table(), result.cash_outs_table()]
         sheets += [result.top_ups_table()] if top_ups else []
+        sheets += [result.unconfirmed_table()] if unconfirmed else []
         write_sheets([*sheets, result.due_table()], output)
     elif form or output != PRINTED:
         write_table(result.top_ups_table() if top_ups else result.accounts_table(), output, form)
     else:
         say(*result.lines(with_top_ups=top_ups))
+    if unconfirmed and not json and (form or output != PRINTED):
+        remark(f"tangleway: {result.confirmation_advice()}")
     if output != PRINTED:
         say(f"wrote {output}")
 
@@ -105,8 +116,10 @@ def _days_of(month: str | None, time_zone: str) -> Days:
 
 def read_treasury(
     network: KnownNetwork, folder: Path, *, month_us: range | None
-) -> tuple[MonthBooks, list[CashOut]]:
-    """Return a month's books, and the cash-outs of all months, which are saved in the folder.
+) -> tuple[MonthBooks, list[CashOut], dict[str, int]]:
+    """Return a month's books, the cash-outs of all months, and `CashOutBook.unconfirmed`.
+
+    The cash-outs are saved in the folder.
 
     Args:
         month_us: None if only the cash-outs are needed.
@@ -121,7 +134,8 @@ def read_treasury(
         CashOutBook(folder).save(cash_outs, is_whole=True)
     except InputError as error:
         remark(f"tangleway: the due cash-outs are not saved: {error}")
-    return books, cash_outs
+    unconfirmed = CashOutBook(folder).unconfirmed(cash_outs, current_key=books.current_key)
+    return books, cash_outs, unconfirmed
 
 
 async def _read_books(
@@ -171,8 +185,9 @@ async def _read_books(
         )
     book = CashOutBook(folder)
     final_us = range(complete_us + 1, unsigned_us)
-    for each in book.paid_but_lost(
-        books.all_cash_outs, genesis_id=info.genesis_id, times_us=final_us
+    now_us = SystemClock().now_us()
+    for each in book.note_lost(
+        books.all_cash_outs, genesis_id=info.genesis_id, times_us=final_us, now_us=now_us
     ):
         remark(
             f"tangleway: the ledger has lost the cash-out {each.reference}, which was paid on"

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from types import MappingProxyType
 from typing import NamedTuple
 
 from ledger_core import currency_in_use
@@ -42,6 +43,7 @@ class Statement:
 
     Args:
         cash_outs: The treasurer's record of the cash-outs of all months.
+        unconfirmed: The result of `CashOutBook.unconfirmed`.
     """
 
     def __init__(
@@ -52,6 +54,7 @@ class Statement:
         network: str,
         days: Days,
         cash_outs: Sequence[CashOut] = (),
+        unconfirmed: Mapping[str, int] = MappingProxyType({}),
     ) -> None:
         self._network = network
         self._days = days
@@ -86,12 +89,15 @@ class Statement:
 
         self._paid = {each.reference: each for each in cash_outs if each.paid_on}
         self._due: _Payments = []
+        self._unconfirmed: _Payments = []
+        self._lost_since_us = min(unconfirmed.values(), default=0)
         for each in cash_outs:
             if not each.paid_on:
                 key = books.current_key(each.account)
                 name = owners[key].name if key in owners else ""
                 row = _Row(name, "", encode_address(key, network=network), Counter())
-                self._due.append((each.payment, row))
+                listed = self._unconfirmed if each.reference in unconfirmed else self._due
+                listed.append((each.payment, row))
 
     def lines(self, *, with_top_ups: bool = False) -> Iterator[str]:
         """Yield the statement for a terminal, rounded to cents."""
@@ -110,11 +116,24 @@ class Statement:
         if self._due:
             yield ""
             yield "Record each bank transfer with `ledger paid`; its --until records many."
+        yield from self._payment_lines("do not pay yet", self._unconfirmed)
+        if self._unconfirmed:
+            yield ""
+            yield self.confirmation_advice()
         if with_top_ups:
             yield from self._payment_lines("top-up for", self._top_ups) or ("", "no top-ups")
         if not all(row.name for row in self._rows):
             yield ""
             yield "To name an account, take its address from --format csv, and run `ledger name`."
+
+    def confirmation_advice(self) -> str:
+        """Return what the treasurer does about unconfirmed cash-outs."""
+        return (
+            "After a restore, some cash-outs may have been paid already, so they are not due yet:"
+            " compare them with your bank transfers since"
+            f" {self._days.local(self._lost_since_us):%Y-%m-%d %H:%M}. Record those that you have"
+            " paid with `ledger paid`, and make the others due with `ledger paid --confirm`."
+        )
 
     def _payment_lines(
         self, title: str, payments: _Payments, *, with_paid: bool = False
@@ -158,6 +177,9 @@ class Statement:
         """Return the cash-outs of any month that are not recorded as paid."""
         return self._payments_table("still due", self._due)
 
+    def unconfirmed_table(self) -> SalesTable:
+        return self._payments_table("do not pay yet", self._unconfirmed)
+
     def _paid_cells(self, payment: TreasuryPayment) -> tuple[Cell, str]:
         paid = self._paid.get(payment.reference)
         return (paid.paid_on or "", paid.note) if paid else ("", "")
@@ -189,6 +211,7 @@ class Statement:
                 for each, row in self._cash_outs
             ],
             "due": [_payment_facts(*each) for each in self._due],
+            "unconfirmed": [_payment_facts(*each) for each in self._unconfirmed],
             "top_ups": [_payment_facts(*each) for each in self._top_ups],
         }
 

@@ -11,8 +11,8 @@ import os
 import re
 import shlex
 import shutil
-from collections.abc import Iterator
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import closing, suppress
 from pathlib import Path
 
 from ledger_core import DamagedError, InputError, RefusedError, UnavailableError
@@ -21,8 +21,10 @@ from tangleway.basics.terminal_lines import remark
 from tangleway.basics.whole_files import settle_folder, write_whole
 from tangleway.dashboard import state_folder
 from tangleway.node import read_policy
+from tangleway.node.audit import find_ledger, open_log
 from tangleway.node.exports import restore as restore_ledger
 from tangleway.node.operators import INVITATION
+from tangleway.node.store import has_ledger, noted_doubts, noted_store
 from tangleway.operations.audit_progress import AuditProgress
 from tangleway.operations.backups.backup_folder import (
     BackupManifest,
@@ -32,7 +34,13 @@ from tangleway.operations.backups.backup_folder import (
     is_card_data,
     shown_path,
 )
+from tangleway.operations.backups.backup_history import note_backup, read_history
+from tangleway.operations.backups.consequences import TREASURERS_LOSS, ledger_losses, losses_of
+from tangleway.operations.backups.earlier_backup import with_paths
+from tangleway.operations.backups.making import history_folders
+from tangleway.operations.backups.many_files import copy_drafts, move_drafts
 from tangleway.operations.backups.other_copy import later_payments, later_records, sign_of_life
+from tangleway.operations.folders.network_folder import NAMES
 from tangleway.operations.folders.program_files import (
     Item,
     ItemKind,
@@ -45,8 +53,10 @@ from tangleway.operations.folders.site_folder import NODE_SETTINGS, RECEIPTS
 from tangleway.operations.machines.machine import is_machine
 from tangleway.operations.machines.restoring import has_database, rebuilding_steps
 from tangleway.operations.networks.accepting import NODE_RISK, VALIDATOR_RISK, accept_validator_data
-from tangleway.operations.networks.operators import node_folder
-from tangleway.runtime import SystemClock, mark_restored
+from tangleway.operations.networks.cash_out_book import CashOutBook
+from tangleway.operations.networks.ledger_copies import extend_ledger, valid_copies
+from tangleway.operations.networks.operators import NODE, node_folder
+from tangleway.runtime import SystemClock, mark_restored, read_restore_mark
 from tangleway.runtime.accounts import BOOK_FILE, ReceiptBook, noted_books
 from tangleway.runtime.ledger import HiddenError
 from tangleway.settings import SettingsError, read_table
@@ -62,14 +72,24 @@ class BackupRestore:
     Args:
         files: The backup's folder with the items.
         target: The folder that replaces the backup's root.
+        newer: The folders of validators, whose ledgers may be longer than the backup's.
     """
 
-    def __init__(self, manifest: BackupManifest, files: Path, target: Path) -> None:
+    def __init__(
+        self, manifest: BackupManifest, files: Path, target: Path, *, newer: Sequence[Path] = ()
+    ) -> None:
         self._manifest = manifest
         self._files = files
         self._target = target
         self._state = state_folder(os.environ)
         self._missing = [item for item in manifest.items if not self._is_in_target(item)]
+        self._newer = [find_ledger(each) for each in newer]
+        self._continued = _ledger_to_continue(manifest) if newer else None
+        """The original path of the ledger that the validators' copies continue."""
+        self._longer: dict[Path, int] = {}
+        """The sizes of the valid copies that add to it, the shortest first."""
+        self._has_whole_ledger = False
+        """Whether one of the copies has survived, and is not from a backup itself."""
         self._has_accepted = False
         self._series = ""
         """The prefix of further receipts; empty if no book was restored."""
@@ -82,7 +102,7 @@ class BackupRestore:
             RefusedError: Nothing is missing, or the target has another program's key.
         """
         check_plain_files(self._files)
-        if not self._missing:
+        if not (self._missing or self._newer):
             raise RefusedError(
                 f"nothing was restored, because {self._target} has all files of the backup: move"
                 " damaged ones away, or name another folder with --to"
@@ -96,6 +116,26 @@ class BackupRestore:
                 checked_starts(copy, name=copy)
             elif item.kind is ItemKind.KEY:
                 _check_key(copy.read_bytes(), target)
+        if self._continued:
+            self._check_newer(self._continued)
+
+    def _check_newer(self, ledger: Path) -> None:
+        """Verify the validators' copies, and find those that are longer than the ledger."""
+        target = self._target_of(ledger)
+        if has_database(target.parent) or noted_store(target) is not None:
+            raise RefusedError(
+                f"nothing was restored, because the ledger of {target.parent} is on a database"
+                " server: name another folder with --to"
+            )
+        sizes = valid_copies(self._newer, trusted=self._copy_of(ledger).parent)
+        if not sizes:
+            raise DamagedError(
+                "nothing was restored, because --newer names no valid copy of this ledger: name"
+                " another validator's folder, or leave it out"
+            )
+        self._has_whole_ledger = not all(map(noted_doubts, sizes))
+        with closing(open_log(target if has_ledger(target) else self._copy_of(ledger))) as log:
+            self._longer = {copy: size for copy, size in sizes.items() if size > log.size}
 
     def programs_with_restored_data(self) -> list[OwnedProgram]:
         """Return the programs whose journal or ledger is restored."""
@@ -136,7 +176,8 @@ class BackupRestore:
                 if program.site_folder:
                     old.append(Path(program.site_folder, RECEIPTS))
                 receipts = [*old, *map(self._target_of, old)]
-                if count := later_records(program, self._copy_of(ledger), receipts=receipts):
+                longest = self._copies_of(ledger)[-1]
+                if count := later_records(program, longest, receipts=receipts):
                     return f"later transactions in its ledger: {count}"
         if not program.account:
             return ""
@@ -154,29 +195,67 @@ class BackupRestore:
 
     def copy(self) -> None:
         """Copy the missing items."""
+        for folder in self._treasurers_folders():
+            if not (folder / NAMES).exists() and not self._restores_names_in(folder):
+                self._restore_with_mark(None, folder / NAMES)  # It may have been created later.
+        if self._continued and has_ledger(present := self._target_of(self._continued)):
+            extend_ledger(present, list(self._longer))
+
         for item in sorted(self._missing, key=lambda item: _ORDER.index(item.kind)):
             copy = self._copy_of(item.path)
             target = self._target_of(item.path)
             match item.kind:
                 case ItemKind.RECEIPTS:
-                    target.mkdir(parents=True, exist_ok=True)
-                    for name in _lacking_names(target, copy):
-                        if name == BOOK_FILE:
-                            self._restore_book(copy, target)
-                        else:
-                            copy_file(copy / name, target / name)
+                    self._restore_receipts(copy, target)
                 case ItemKind.LEDGER:
-                    _restore_ledger(copy, target)
+                    _restore_ledger(self._copies_of(Path(item.path)), target)
                 case ItemKind.JOURNAL:
                     for ending in ("", "-wal", "-shm"):
                         _set_aside(Path(f"{target}{ending}"))
                     if self._has_no_book_yet(item):
                         self._begin_series(ReceiptBook(target.with_name(RECEIPTS)))
                     self._restore_with_mark(copy, target)
+                case _ if target.name == NAMES:
+                    self._restore_with_mark(copy, target)
                 case _ if target.suffix == ".toml":
                     self._restore_settings(copy, target)
                 case _:
                     copy_file(copy, target)
+
+        # A cash-out is paid only when it is final, so the validators have all that were paid.
+        if self._continued and self._longer and self._has_whole_ledger:
+            folder = self._target_of(self._continued).parent.parent
+            if mark := read_restore_mark(folder / NAMES):
+                CashOutBook(folder).give_all_clear(now_us=mark.restored_at_us)
+        self._note_backup()
+
+    def _copies_of(self, ledger: Path) -> list[Path]:
+        """Return the copies from which a ledger is restored, the shortest first."""
+        return [self._copy_of(ledger), *(self._longer if ledger == self._continued else ())]
+
+    def _treasurers_folders(self) -> Iterator[Path]:
+        """Yield the target folders of the towns and treasurers that are restored as a whole."""
+        paths = {Path(item.path) for item in self._missing}
+        for program in self._manifest.programs:
+            if program.verb == "treasury" and Path(program.settings_file) in paths:
+                yield self._target_of(program.settings_file).parent
+            elif program.verb == "node" and Path(program.settings_file).parent.name == NODE:
+                folder = Path(program.settings_file).parent.parent
+                if folder / INVITATION in paths:
+                    yield self._target_of(folder / INVITATION).parent
+
+    def _restores_names_in(self, folder: Path) -> bool:
+        return any(self._target_of(item.path) == folder / NAMES for item in self._missing)
+
+    def _note_backup(self) -> None:
+        """Let `status` show the backup from which a site or town has come."""
+        manifest = with_paths(
+            self._manifest, self._target_of, root=str(self._target), state=self._state
+        )
+        folders = [
+            it for it in history_folders(manifest.programs) if not read_history(it).latest_us
+        ]
+        note_backup(folders, self._files.parent.resolve(), made_at_us=manifest.made_at_us)
 
     def accept_validators(self) -> None:
         """Confirm that the restored validators have their latest data."""
@@ -190,17 +269,31 @@ class BackupRestore:
                 "tangleway: --accept-copy has changed nothing, because no validator was restored"
             )
 
-    def _restore_with_mark(self, copy: Path, target: Path) -> None:
-        """Restore a SQLite file. It appears only together with the mark that it is old."""
+    def _restore_with_mark(self, copy: Path | None, target: Path) -> None:
+        """Restore a SQLite file, or create an empty one. It appears only with the mark on it."""
         draft = target.with_name(f".{target.name}.restoring")
         Path(f"{draft}-journal").unlink(missing_ok=True)  # left by a crash
-        copy_file(copy, draft)
+        if copy is None:
+            target.parent.mkdir(parents=True, exist_ok=True)
+            draft.write_bytes(b"")
+        else:
+            copy_file(copy, draft)
+        changed_ns = draft.stat().st_mtime_ns
         now_us = SystemClock().now_us()
         mark_restored(draft, backup_at_us=self._manifest.made_at_us, restored_at_us=now_us)
-        changed_ns = copy.stat().st_mtime_ns
         os.utime(draft, ns=(changed_ns, changed_ns))
         draft.replace(target)
         settle_folder(target.parent)
+
+    def _restore_receipts(self, copy: Path, target: Path) -> None:
+        names = _lacking_names(target, copy)
+        # An existing folder may be on another disk than its parent.
+        drafts = (target if target.exists() else target.parent) / f".{target.name}.restoring"
+        shutil.rmtree(drafts, ignore_errors=True)  # left by a crash
+        copy_drafts(names - {BOOK_FILE}, copy, drafts)
+        move_drafts(drafts, target)
+        if BOOK_FILE in names:
+            self._restore_book(copy, target)
 
     def _restore_book(self, copy: Path, target: Path) -> None:
         """Restore the book of a folder. It appears only together with its new series."""
@@ -240,32 +333,47 @@ class BackupRestore:
         if self._series:
             yield f"receipts begin a new series with no. {self._series}-1: tell your accountant"
         programs = self.programs_with_restored_data()
-        if programs:
-            yield f"this is the state of {manifest.made_at}: never start another copy beside it"
+        warning = ": never start another copy beside it" if programs else ""
+        yield f"the backup is from {manifest.made_at}{warning}"
+        yield from dict.fromkeys(self._losses(programs))
         # Programs with a ledger come first, because the others need it to start.
         for program in sorted(programs, key=lambda each: not each.paths(ItemKind.LEDGER)):
             yield from self._next_steps(program)
+
+    def _losses(self, programs: Sequence[OwnedProgram]) -> Iterator[str]:
+        """Yield what the restored data lacks."""
+        if self._longer:
+            copy, size = list(self._longer.items())[-1]
+            yield f"the ledger has {size} transactions, from {copy}"
+        elif self._newer:
+            yield "no copy of --newer has more transactions than the ledger"
+
+        restored = {Path(item.path) for item in self._missing}
+        old = restored - {self._continued} if self._has_whole_ledger else restored
+        for program in programs:
+            if program.verb == "node" and not old.isdisjoint(program.paths(ItemKind.LEDGER)):
+                settings = self._target_of(program.settings_file)
+                yield from ledger_losses(has_validators=_validator_count(settings) > 0)
+            is_on_own_ledger = bool(program.paths(ItemKind.LEDGER))
+            ledgers = [
+                ledger
+                for each in ([program] if is_on_own_ledger else programs)
+                for ledger in each.paths(ItemKind.LEDGER)
+            ]
+            yield from losses_of(program, restored, has_old_ledger=not old.isdisjoint(ledgers))
+        if any(self._treasurers_folders()) or any(path.name == NAMES for path in restored):
+            yield TREASURERS_LOSS
 
     def _next_steps(self, program: OwnedProgram) -> Iterator[str]:
         settings = str(self._target_of(program.settings_file)) if program.settings_file else "FILE"
         if program.verb == "site":
             yield f"start the site: {command_line('site', 'run', settings)}"
-            if program.page:
-                yield "cards have the money that they had then, and later cards are unknown"
         elif program.site_folder:
             folder = str(self._target_of(program.site_folder))
             words = [program.verb, settings, "--with-ledger", "--data", folder]
             yield f"start the site: {command_line(*words)}"
         elif program.verb == "kiosk":
             yield f"start the kiosk: {command_line('kiosk', 'run', settings)}"
-            has_old_ledger = any(item.kind is ItemKind.LEDGER for item in self._missing)
-            if has_old_ledger:
-                spending = (
-                    "what visitors have spent since is on their cards again, and no ledger shows it"
-                )
-            else:
-                spending = "its log then says what may have been spent since"
-            yield f"{spending}; later cards are unknown to it"
         elif program.verb == "node" and is_machine(Path(settings).parent):
             yield from rebuilding_steps(Path(settings).parent)
         elif program.verb in {"node", "validator"}:
@@ -345,16 +453,35 @@ def _ledger_start(verb: str, settings: Path) -> str:
 
 def _waiting_steps(verb: str, settings: Path) -> Iterator[str]:
     """Yield for whom a restored node or validator waits, and how to end that."""
-    policy = read_table(settings).get("policy_file")
+    count = _validator_count(settings)
+    if verb == "node" and count:
+        yield f"it waits for its validators; if they are lost, add --accept-copy: {NODE_RISK}"
+    elif count > 1:
+        yield (
+            "it signs again after the other validators; if they were restored or moved too, add"
+            f" --accept-copy once: {VALIDATOR_RISK}"
+        )
+
+
+def _validator_count(settings: Path) -> int:
+    """Return how many validators the policy of a node or validator has."""
     with suppress(InputError):  # Its start reports that.
-        count = len(read_policy(settings.parent / str(policy)).validators) if policy else 0
-        if verb == "node" and count:
-            yield f"it waits for its validators; if they are lost, add --accept-copy: {NODE_RISK}"
-        elif count > 1:
-            yield (
-                "it signs again after the other validators; if they were restored or moved too, add"
-                f" --accept-copy once: {VALIDATOR_RISK}"
-            )
+        if policy := read_table(settings).get("policy_file"):
+            return len(read_policy(settings.parent / str(policy)).validators)
+    return 0
+
+
+def _ledger_to_continue(manifest: BackupManifest) -> Path:
+    """Return the ledger for `--newer`: that of a backup's node, or else that of its site."""
+    nodes = [each for each in manifest.programs if each.verb == "node"]
+    owners = nodes or [each for each in manifest.programs if each.verb != "validator"]
+    ledgers = [path for each in owners for path in each.paths(ItemKind.LEDGER)]
+    if len(ledgers) != 1:
+        raise InputError(
+            f"--newer continues the ledger of one node, but this backup has {len(ledgers)}: leave"
+            " it out, or restore a backup of that node"
+        )
+    return ledgers[0]
 
 
 def _check_key(copy: bytes, target: Path) -> None:
@@ -373,18 +500,25 @@ def _check_key(copy: bytes, target: Path) -> None:
 
 def _lacking_names(target: Path, copy: Path) -> set[str]:
     """Return the names of the files in a copied folder that the target lacks."""
-    present = {file.name for file in target.glob("*")}
+    present = _names_in(target)
     if not ReceiptBook(target).exists():  # An empty file counts as lost.
         present.discard(BOOK_FILE)
-    return {file.name for file in copy.glob("*")} - present
+    return _names_in(copy) - present
 
 
-def _restore_ledger(copy: Path, target: Path) -> None:
+def _names_in(folder: Path) -> set[str]:
+    return set(os.listdir(folder) if folder.is_dir() else ())  # noqa: PTH208 (paths are slow)
+
+
+def _restore_ledger(copies: Sequence[Path], target: Path) -> None:
+    copy, *longer = copies
     draft = target.with_name(f".{target.name}.part")
     shutil.rmtree(draft, ignore_errors=True)
     asyncio.run(restore_ledger(copy, draft, schema="tangleway", progress=AuditProgress("copied")))
+    extend_ledger(draft, longer)
     _set_aside(target)
     draft.rename(target)
+    settle_folder(target.parent)
 
 
 def _set_aside(path: Path) -> None:

@@ -8,23 +8,24 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ledger_core import DamagedError, InputError, RefusedError, UnavailableError
+from ledger_core import DamagedError, InputError, UnavailableError
 from tangleway.basics.private_files import write_private
 from tangleway.basics.terminal_lines import remark, say
 from tangleway.basics.whole_files import write_whole
-from tangleway.node import NodeSettings, PruneSettings, read_policy
-from tangleway.node.audit import audit, find_ledger, open_log
+from tangleway.node import NodeSettings, PruneSettings
+from tangleway.node.audit import find_ledger, open_log
 from tangleway.node.cosigning import read_changes, save_change
 from tangleway.node.exports import back_up
 from tangleway.node.store import Etcd, LedgerHead, claim_head, noted_store
 from tangleway.operations.audit_progress import AuditProgress
 from tangleway.operations.folders.in_use import is_ledger_in_use
-from tangleway.operations.folders.network_folder import KNOWN_SELLERS, NAMES, POLICY, TREASURY
+from tangleway.operations.folders.network_folder import KNOWN_SELLERS, NAMES, TREASURY
 from tangleway.operations.folders.site_folder import NODE_SETTINGS, is_site_folder
 from tangleway.operations.machines.changing import changing_town
 from tangleway.operations.machines.machine import RETIRED, is_machine, no_node_advice
 from tangleway.operations.machines.restoring import is_restored
 from tangleway.operations.machines.shared_files import OPEN_ALERTS
+from tangleway.operations.networks.ledger_copies import extend_ledger, valid_copies
 from tangleway.operations.networks.operators import node_folder
 from tangleway.settings import dump, load
 
@@ -107,39 +108,13 @@ def copy_town(old: Path, settings: NodeSettings, node: Path, *, newer: Sequence[
 
 
 def _copy_longest(copies: Sequence[Path], ledger: Path, *, trusted: Path) -> None:
-    """Verify some copies of a ledger, and write the longest one that is valid.
-
-    Args:
-        trusted: The folder with the policy and its changes.
-
-    Raises:
-        DamagedError: No copy is valid.
-        RefusedError: Two valid copies contain different transactions.
-    """
-    policy = read_policy(trusted / POLICY)
-    changes = read_changes(trusted)
-    sizes = dict[Path, int]()
-    for copy in copies:
-        result = audit(copy, policy=policy, changes=changes, progress=AuditProgress("judged"))
-        if result.ok:
-            sizes[copy] = result.size
-        else:
-            remark(f"tangleway: WARNING: {copy} is left out: {result.reason}")
+    """Verify some copies of a ledger, and write the longest one that is valid."""
+    sizes = valid_copies(copies, trusted=trusted)
     if not sizes:
         raise DamagedError("no copy of the ledger is valid: use another backup or validator")
-
-    # Each extends the one before, since a longer copy may have pruned its beginning.
-    ordered = sorted(sizes, key=lambda copy: sizes[copy])
-    for before, copy in zip([None, *ordered], ordered, strict=False):
-        try:
-            copied = asyncio.run(back_up(copy, ledger, progress=AuditProgress("copied")))
-        except InputError as error:
-            if before is None:
-                raise
-            raise RefusedError(
-                f"{copy} does not continue the ledger in {before}: leave one of them out"
-            ) from error
-    say(f"the ledger has {copied.size} transactions, from {ordered[-1]}")
+    extend_ledger(ledger, list(sizes))
+    longest = list(sizes)[-1]
+    say(f"the ledger has {sizes[longest]} transactions, from {longest}")
     remark(
         "tangleway: WARNING: later payments may be missing, unless a validator that you named had"
         " all of them"
