@@ -56,7 +56,7 @@ def report(site, commands, *, runs, counts_syncs):
         for command in commands:
             times[command].append(measure(command, site, processor_s))
     for command, results in times.items():
-        counts = measure(command, site, syncs) if counts_syncs else {}
+        counts = measure(command, site, syncs) if counts_syncs and command == commands[0] else {}
         for job in results[0]:
             all_s = " ".join(f"{each[job]:.2f}" for each in results)
             ratio = median(
