@@ -48,6 +48,9 @@ ASK_INTERVAL_S = 5.0
 RENEWAL_INTERVAL_S = 60.0
 """How often a car tries again to make an agreement, or to pay for a promise. [real s]"""
 
+UNKNOWN_STAY_S = 30 * 24 * S_PER_HOUR
+"""How long after a restore a car asks at exits without a saved stay: longer than a holiday. [s]"""
+
 BLIND_OPENINGS = 6
 """How often a car without a position asks whether it still stands at the exit."""
 
@@ -91,6 +94,14 @@ class CarParkVisit:
     def is_inside(self) -> bool:
         """Whether the car has entered, and has not paid for its way out."""
         return self.visit.stay is not None
+
+    @property
+    def may_have_entered(self) -> bool:
+        """Whether the car has entered, or its journal may lack that after a recent restore."""
+        restored = self._buyer.runtime.restored
+        if self.visit.has_begun or restored is None:
+            return self.visit.has_begun
+        return self._clock.now_us() < restored.restored_at_us + UNKNOWN_STAY_S * US_PER_S
 
     @property
     def _has_promised(self) -> bool:
