@@ -21,7 +21,7 @@ def test_judge_notices_a_payment_for_a_lost_or_an_invented_purchase(second, lost
 
 @trip
 @pytest.mark.parametrize("has_sale", [True, False], ids=["ledger alone", "site too"])
-async def test_seller_closes_the_hold_of_a_finished_charge_on_a_restored_ledger(road, has_sale):
+async def test_seller_releases_the_hold_of_a_finished_charge_on_a_restored_ledger(road, has_sale):
     town = RestorableTown(road)
     await road.site(outlets=1)
     anna = await town.car("anna")
@@ -38,7 +38,7 @@ async def test_seller_closes_the_hold_of_a_finished_charge_on_a_restored_ledger(
     assert anna.spent > cost > 0
     await wait(4 * MINUTE)
 
-    assert anna.spent == (cost if has_sale else 0)
+    assert anna.spent == 0
 
 
 @trip

@@ -10,7 +10,7 @@ import asyncio
 import math
 from collections.abc import Iterable, Mapping, Sequence
 
-from ledger_core import RECORD_SIZE, Records, Verdict, parse_records
+from ledger_core import RECORD_SIZE, Records, Verdict, id_of_record, parse_records, rules
 from tangleway.node.client.replies import Answer
 
 KEPT_MAX = 1_024
@@ -45,6 +45,7 @@ class KeptRecords:
         self._records: dict[bytes, bytes | None] = {}
         self._payloads_size = 0
         self._lost: dict[bytes, bytes | None] = {}
+        self._closed: dict[bytes, None] = {}
         self._repeated_until_s = 0.0
 
     def add(self, records: Records, payloads: Mapping[int, bytes]) -> None:
@@ -64,17 +65,24 @@ class KeptRecords:
             payload = self._records.pop(next(iter(self._records)))
             self._payloads_size -= len(payload or b"")
 
-    def drop(self, record: bytes) -> None:
-        """Remove a record without a payload, so that it is never submitted again."""
-        self._records.pop(record, None)
-        self._lost.pop(record, None)
+    def note_closed(self, hold_id: bytes) -> None:
+        """Never submit a closed hold again: it would return without the record that closed it."""
+        self._closed[hold_id] = None
+        if len(self._closed) > KEPT_MAX:
+            del self._closed[next(iter(self._closed))]
+
+    def note_seen(self, record: Records) -> None:
+        """Take note of an accepted record, which may close a hold."""
+        if record["kind"] in rules.CLOSING:
+            self.note_closed(record["target"].tobytes())
 
     def mark_lost(self) -> None:
         """Record that the node may have lost any of the records.
 
         Calling this again is harmless.
         """
-        self._lost = self._records.copy()
+        kept = self._records.items()
+        self._lost = {it: payload for it, payload in kept if id_of_record(it) not in self._closed}
         self._repeated_until_s = math.inf  # The time counts from the node's first verdicts.
 
     def lost(self) -> tuple[Records, list[tuple[int, bytes]]] | None:

@@ -1,20 +1,19 @@
-"""Closes the holds for a seller that belong to none of its running sales.
+"""Releases the holds for a seller that belong to none of its running sales.
 
 A restored ledger may have a hold without the record that closed it, and a restored journal may lack
-the sale. The buyer's money would then stay reserved until the hold ends, which may take days. So
-the seller submits the sale's last voucher again. If it has none that the ledger accepts, it
-releases the hold.
+the sale. The buyer's money would then stay reserved until the hold ends, which may take days.
+
+The seller does not submit an ended sale's voucher again, because the ledger may have lost a refund
+with it. `LostPayments` recovers the payments that were not final yet.
 """
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 
-from ledger_core import Hold, RefusedError, UnavailableError, format_sum, parse_records
-from ledger_core.units import S_PER_DAY, US_PER_S
-from tangleway.negotiation import HOLD_DAYS_MAX, DialogueState, is_hold_of
+from ledger_core import Hold, RefusedError, UnavailableError, format_sum
+from tangleway.negotiation import DialogueState, is_hold_of
 from tangleway.runtime.clock import physics_s
-from tangleway.runtime.journal.archive import stream_sales
-from tangleway.runtime.ledger import ACCEPTED, Found, ReconnectingLedger, latest_first, open_holds
+from tangleway.runtime.ledger import Found, ReconnectingLedger, latest_first, open_holds
 from tangleway.runtime.runtime import Runtime
 from tangleway.runtime.sessions.payment_recovery import OTHERS_S
 
@@ -47,14 +46,14 @@ class StrayHolds:
         self._stray_since_s: dict[bytes, float] = {}
 
     async def run(self) -> None:
-        """Close such holds until cancelled. A simulated ledger has none, unless it was restored."""
+        """Release such holds until cancelled. A simulation has none without a restore."""
         runtime = self._runtime
         is_real = isinstance(runtime.ledger, ReconnectingLedger)
         while (is_real and not runtime.settings.clock.epoch_us) or runtime.restored:
             await runtime.clock.sleep(SEARCH_INTERVAL_S)
             with suppress(RefusedError, UnavailableError):
                 await self._search()
-                await self._close_strays()
+                await self._release_strays()
 
     async def _search(self) -> None:
         """Add the holds that are new. After a reconnection, the ledger may be an older one."""
@@ -79,18 +78,13 @@ class StrayHolds:
                 self._holds[hold.id] = hold
         self._searched = latest.position
 
-    async def _close_strays(self) -> None:
+    async def _release_strays(self) -> None:
         runtime = self._runtime
         strays = await self._find_strays()
         now_s = physics_s(runtime.clock)
         self._stray_since_s = {each.id: self._stray_since_s.get(each.id, now_s) for each in strays}
-        vouchers = await self._vouchers({each.id for each in strays}) if strays else {}
 
         for hold in strays:
-            if voucher := vouchers.get(hold.id):
-                (answer,) = await runtime.questions.submit(parse_records(voucher))
-                if answer.verdict in ACCEPTED:
-                    continue
             if now_s >= self._stray_since_s[hold.id] + GRACE_S:
                 answer, _ = await runtime.wallet.release(hold.id)
                 runtime.log.warning(
@@ -113,18 +107,6 @@ class StrayHolds:
         # A sale that an error has stopped goes on after the next start.
         entries = await runtime.journal.open_dialogues()
         return _without_sale(holds, (DialogueState.decode(each.snapshot) for each in entries))
-
-    async def _vouchers(self, holds: set[bytes]) -> dict[bytes, bytes]:
-        """Return the last vouchers of the paid sales with some holds, by the hold's id."""
-        runtime = self._runtime
-        since_us = runtime.clock.now_us() - HOLD_DAYS_MAX * S_PER_DAY * US_PER_S
-        wanted = {each.hex() for each in holds}
-        found = {}
-        async for entry in stream_sales(runtime.journal, max(0, since_us)):
-            if not wanted.isdisjoint(entry.transactions):
-                for voucher in (await runtime.journal.vouchers(entry.dialogue))[-1:]:
-                    found[parse_records(voucher.record)[0]["target"].tobytes()] = voucher.record
-        return found
 
 
 def _without_sale(holds: Iterable[Hold], sales: Iterable[DialogueState]) -> list[Hold]:

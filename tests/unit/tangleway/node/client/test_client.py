@@ -485,8 +485,8 @@ async def test_transactions_lost_by_the_node_are_resubmitted(tmp_path: Path, ask
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("is_settled", [True, False])
-async def test_lost_hold_is_resubmitted_only_if_it_was_still_open(tmp_path, is_settled):
+@pytest.mark.parametrize("shown_by", ["hold", "transaction", "receipt", None])
+async def test_lost_hold_is_resubmitted_only_if_it_was_still_open(tmp_path, shown_by):
     async def vouched() -> Finality:
         return Finality(size=1, final_size=1, signatures=2, quorum=2, note=b"", final_note=b"")
 
@@ -496,12 +496,16 @@ async def test_lost_hold_is_resubmitted_only_if_it_was_still_open(tmp_path, is_s
             client = await stack.enter_async_context(served.client())
             client.checkpoint = vouched
             await client.submit(hold)
-            if is_settled:
-                await seller.submit(closed(id_of(hold), "settle"))
-            assert (await client.hold(id_of(hold))).open is not is_settled
+            assert (await client.hold(id_of(hold))).open
+            if shown_by:
+                await seller.submit(voucher := closed(id_of(hold), "settle"))
+                await seller.final(2, timeout_s=PATIENCE_S)
+                assert await getattr(client, shown_by)(
+                    id_of(hold if shown_by == "hold" else voucher)
+                )
         async with serving(tmp_path / "new", endpoint=served.endpoint):
             assert (await client.info()).size == 1
-            assert (await client.account(ANN.public_key)).next_sequence == (0 if is_settled else 1)
+            assert (await client.account(ANN.public_key)).next_sequence == (0 if shown_by else 1)
 
 
 @pytest.mark.heavy
