@@ -142,7 +142,10 @@ def test_prepaid_card_bank_card_and_account_are_each_refunded_once_despite_crash
         notes = [run(document(shop, f"{each}/credit-note")) for each in sales]
         assert f"This corrects receipt 2 ({bank})" in notes[1]
         assert "Total -0.60 € includes 19 % VAT" in notes[1]
-        assert [run(document(shop, f"{each}/receipt")) for each in sales] == receipts
+        for sale, issued in zip(sales, receipts, strict=True):  # A remark follows the receipt.
+            page = run(document(shop, f"{sale}/receipt"))
+            (remark,) = re.findall("You got .* back.* Credit note ", page)
+            assert page.replace(remark, "") == issued
         corrected = shop.do(show)
         assert corrected.startswith(shown)
         assert re.search(r"Credit note .* no\. 6\n.*Total +-0\.40 €", corrected, re.DOTALL)

@@ -58,7 +58,7 @@ async def test_a_visitor_charges_in_two_taps(mill: Mill, tmp_path: Path) -> None
         assert "Receipt" in shown
         assert page.trouble == []
     assert mill.station.all("began", outlet=1) == []
-    assert float(shown.split("\n")[2].split()[0]) == pytest.approx(
+    assert float(re.search(r"([\d.]+) tokens", shown)[1]) == pytest.approx(
         mill.charged_wh(2) * ENERGY_PRICE / 1e9, abs=0.05
     )
 
