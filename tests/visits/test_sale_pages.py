@@ -1,10 +1,13 @@
 """A sale's page says what is true, and its sums are those of the bill."""
 
+import re
+
 import pytest
 
 from charger_agent.staff.outlet_states import cost_so_far
 from ledger_core import TOKEN
 from tangleway.negotiation import DialogueState
+from tests.visits.habit_stage import having
 from tests.visits.sale_stage import (
     BANDS,
     START_FEE,
@@ -44,10 +47,44 @@ async def test_ready_by_shows_start_and_cost_before_the_payment_and_the_bill_agr
     await driver.check_price(2.00, tolerance=0.05)
 
 
-@pytest.mark.parametrize("is_restarted", [False, True])
+@pytest.mark.parametrize(
+    ("opens", "ready_by", "kwh", "euros", "start"),
+    [
+        ("19:00", "07:00", "", 100, "22:00"),
+        ("14:00", "23:00", "30", 100, "19:49"),
+        ("19:00", "01:00", "", 5, "22:00"),
+        ("19:00", "01:00", "", 100, ""),
+        ("07:00", "17:00", "10", 100, ""),
+    ],
+)
+@visit(**ONE)
+async def test_estimated_start_is_the_one_that_the_site_plans(
+    site, *, opens, ready_by, kwh, euros, start
+):
+    await open_at(site, opens)
+    driver = await site.driver(euros=euros)
+    phone = driver.phone
+    await driver.scan(f"/card/{driver.code}")
+    await driver.press("Use it")
+    await driver.scan(f"{driver.path}?ready_by={ready_by}&kwh={kwh}")
+    assert (f"Starts at about {start}" if start else "Starts now") in phone.text
+
+    await driver.press("charge for up to", ready_by=ready_by, kwh=kwh)
+    await driver.plug()
+    await wait(2 * MINUTE)
+    await phone.open()
+    assert phone.state == ("waits-for-price" if start else "charging")
+    if start:  # The trial in which the site measures the car's power delivers a little.
+        planned = re.search(r"Starts at about ([\d:]+)", phone.text)[1]
+        assert 0 <= seconds_until(site, planned) - seconds_until(site, start) <= MINUTE + 1
+
+
+@pytest.mark.parametrize(
+    ("is_restarted", "habits"), [(False, ""), (True, ""), (False, "everest")]
+)
 @visit(usual=20, drivers=["ocpp16", "ocpp201"])
-async def test_charge_now_starts_a_waiting_purchase_with_one_start_fee(site, is_restarted):
-    await open_at(site, "19:00", kw=11, fees=START_FEE)
+async def test_charge_now_starts_a_waiting_purchase_with_one_start_fee(site, is_restarted, habits):
+    await open_at(site, "19:00", kw=11, fees=START_FEE, habit=having(habits))
     driver = await site.driver()
     await driver.scan()
     await driver.press("charge for up to", code=driver.code, ready_by="07:00")
