@@ -273,7 +273,7 @@ class VisitorPurchases:
             if not latest.bill.chunks or latest.final or latest.ended:
                 live.reading_due_us = None
             elif received < (latest.heard, progress.readings):
-                if received[0] >= 0:  # The first progress is the saved one.
+                if received[0] >= 0 and progress.readings > received[1]:  # The first was saved.
                     live.is_progress_restored = False
                 received = latest.heard, progress.readings
                 live.reading_due_us = self._clock.now_us() + SILENT_US
