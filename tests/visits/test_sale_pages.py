@@ -79,9 +79,7 @@ async def test_estimated_start_is_the_one_that_the_site_plans(
         assert 0 <= seconds_until(site, planned) - seconds_until(site, start) <= MINUTE + 1
 
 
-@pytest.mark.parametrize(
-    ("is_restarted", "habits"), [(False, ""), (True, ""), (False, "everest")]
-)
+@pytest.mark.parametrize(("is_restarted", "habits"), [(False, ""), (True, ""), (False, "everest")])
 @visit(usual=20, drivers=["ocpp16", "ocpp201"])
 async def test_charge_now_starts_a_waiting_purchase_with_one_start_fee(site, is_restarted, habits):
     await open_at(site, "19:00", kw=11, fees=START_FEE, habit=having(habits))
