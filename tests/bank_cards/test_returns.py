@@ -102,3 +102,10 @@ async def test_stay_is_paid_in_the_other_browser_and_its_exit_code_finds_the_rec
         await third.load("/card?seller=square")
         assert f"{street.earned() / 100:.2f} €" in await third.tap("Show", code=code)
         assert "Receipt" in third.text
+
+
+async def test_unknown_card_code_does_not_ask_for_an_exit_code_at_a_charging_site(
+    street: Street,
+) -> None:
+    text = await (await street.visitor()).load("/card/7KQM-X4PB-9TRV")
+    assert "This code is not known here: check it. Code on your prepaid card" in text

@@ -5,6 +5,7 @@ See `pages.py` for the words *sealed*, *phone* and *false code*.
 
 from collections.abc import Mapping
 from contextlib import suppress
+from urllib.parse import urlencode
 
 import msgspec
 from aiohttp import web
@@ -17,6 +18,7 @@ from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.cards.status import CardStatus, summary_of
 from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, VisitorSale
 from tangleway.kiosk.web.bank_pages import BankPages
@@ -318,3 +320,11 @@ class CardPages:
             if is_meant and await self._phones.may_see(request, sale):
                 return sale
         return None
+
+
+def account_address(quote: ShownPrice) -> str:
+    """Return where a visitor finds receipts. Naming the place lets a bank card find its own."""
+    if quote.service is Service.TOLL:
+        return "/card"
+    outlet = quote.place if quote.service is Service.CHARGE else ""
+    return f"/card?{urlencode({'seller': quote.seller, 'outlet': outlet})}"

@@ -200,6 +200,21 @@ async def test_five_phones_pay_their_tolls_with_one_card_at_once(tmp_path: Path)
         assert await town.cents_on(code) == 750
 
 
+async def test_form_that_is_sent_again_shows_its_sale_although_the_phone_forgets_the_card(
+    tmp_path: Path,
+) -> None:
+    """If it asked for the code, the visitor would pay a second toll."""
+    async with visited_town(tmp_path, "gate") as town:
+        phone = town.phone()
+        await phone.open(f"/card/{await town.card(1_000)}")
+        await phone.tap("Use it on this phone")
+        await phone.open("/at/gate")
+        form = phone.filled("Pay the toll")
+        await phone.open(*form)
+        await town.until(phone, "The toll is paid")
+        assert "The toll is paid" in await phone.open(*form)
+
+
 async def test_double_tap_does_not_find_the_card_emptied_by_the_first_tap(tmp_path: Path) -> None:
     async with visited_town(tmp_path, "square") as town:
         phone = town.phone()
