@@ -8,6 +8,7 @@ from unittest.mock import patch
 
 import msgspec
 from aiohttp import web
+from jinja2 import Environment
 
 from charger_agent import OutletSettings
 from charger_agent.drivers.simulated import SimulatedCharger
@@ -27,9 +28,9 @@ from tangleway.negotiation import DialogueState
 from tangleway.runtime import Refunds
 from tests.support.kiosk.memory_browser import HOST, ORIGIN, Browser
 from tests.support.kiosk.town_kiosk import KilledError
-from tests.support.town import memory_ledger
+from tests.support.town import memory_ledger, shops
 from tests.support.town.shopper import shopper
-from tests.support.town.shops import Shop, car_park, charger, gate, open_shop, tariff
+from tests.support.town.shops import Settings, Shop, car_park, charger, gate, open_shop, tariff
 from tests.support.town.town import Town
 
 EURO = Currency("EUR")
@@ -37,10 +38,21 @@ CENT = EURO.step
 SECRET = b"s" * 32
 FUNDS = 10_000 * TOKEN
 
+SERVICES = {"mill": "charge", "square": "park", "gate": "toll"}
+
 OUTLETS = ("left", "right")
 
 TOLLS = {"car": 250, "heavy": 700}
 """[cents]"""
+
+_compiled: dict[tuple[object, ...], object] = {}
+
+
+def _compile_once(templates: Environment, *source: object, usual=Environment.compile) -> object:
+    """Share the code of templates: compiling them would take half of each kiosk's time."""
+    if source not in _compiled:
+        _compiled[source] = usual(templates, *source)
+    return _compiled[source]
 
 
 class VisitedTown:
@@ -50,10 +62,14 @@ class VisitedTown:
     cards: PrepaidCards
     ids: LinkedIds
 
-    def __init__(self, town: Town, folder: Path, shops: dict[str, Shop]) -> None:
-        self.town, self.clock, self.shops = town, town.clock, shops
-        self._folder = folder
-        self._running = AsyncExitStack()
+    def __init__(
+        self, town: Town, folder: Path, sellers: dict[str, Settings], details: dict[str, dict]
+    ) -> None:
+        self.town, self.clock = town, town.clock
+        self.shops: dict[str, Shop] = {}
+        self._folder, self._sellers, self._details = folder, sellers, details
+        self._plugged: set[str] = set()
+        self._running, self._selling = AsyncExitStack(), AsyncExitStack()
 
     def server(self) -> web.Server:
         """Return the kiosk's web server, which then finds the proofs of all sales."""
@@ -86,6 +102,7 @@ class VisitedTown:
     async def plug(self, outlet: str = "left", *, is_in: bool = True) -> None:
         site = self.shops["mill"].backend
         driver = site.drivers[outlet]
+        self._plugged = self._plugged | {outlet} if is_in else self._plugged - {outlet}
         driver.plug_in(11_000) if is_in else driver.unplug()
         await site._handle_status(outlet, await driver.status())
 
@@ -121,14 +138,26 @@ class VisitedTown:
             await self.clock.sleep(1)
         raise AssertionError(f"no {text!r}: {phone.text}")
 
-    async def restart(self, *, off_s: float = 0) -> None:
-        """Kill the kiosk, and start it again."""
-        await self.kill()
+    async def restart(self, *, off_s: float = 0, with_sellers: bool = False) -> None:
+        """Kill the kiosk, or the whole site, and start it again. Cables stay plugged in."""
+        await (self.kill() if with_sellers else self._running.aclose())
         await self.clock.sleep(off_s)
+        for name, settings in self._sellers.items() if with_sellers else ():
+            shop = await self._selling.enter_async_context(open_shop(self.town, settings))
+            self.shops[name] = shop
+            await shop.runtime.discovery.advertise(
+                endpoint=shop.desk.endpoint,
+                services=(SERVICES[name],),
+                position_m=settings.position_m,
+                details=self._details[name],
+            )
+        for outlet in sorted(self._plugged) if with_sellers else ():
+            await self.plug(outlet)
         await self._running.enter_async_context(self._kiosk())
 
     async def kill(self) -> None:
         await self._running.aclose()
+        await self._selling.aclose()
 
     @asynccontextmanager
     async def _kiosk(self) -> AsyncIterator[None]:
@@ -181,26 +210,19 @@ async def visited_town(
         "square": car_park(bays=4, pricing=ParkingPricing(tariff=hour, occupancy_percent=0)),
         "gate": gate(pricing=TollPricing(classes=tolls)),
     }
-    services = {"mill": "charge", "square": "park", "gate": "toll"}
-    usual = {"mill": {"places": list(OUTLETS)}, "square": {}, "gate": {"classes": tolls}}
+    zone = {"time_zone": time_zone} if time_zone else {}
+    details = {"mill": {"places": list(OUTLETS)} | zone, "square": {}, "gate": {"classes": tolls}}
 
     with patch.object(memory_ledger, "SUPPLY", FUNDS):
         town = Town(speed=1.0)
     await town.grant("kiosk", FUNDS)
     async with AsyncExitStack() as stack:
         stack.enter_context(remembered_signatures())
+        stack.enter_context(patch.object(Environment, "compile", _compile_once))
         stack.enter_context(patch.object(SimulatedCharger, "capabilities", frozenset()))
+        stack.enter_context(patch.object(shops, "seller_of", shops.seller_with_journal))
         await stack.enter_async_context(town.playing(10**7, step_s=0.5))
-        shops = {}
-        for name in sellers:
-            shop = shops[name] = await stack.enter_async_context(open_shop(town, settings[name]))
-            await shop.runtime.discovery.advertise(
-                endpoint=shop.desk.endpoint,
-                services=(services[name],),
-                position_m=settings[name].position_m,
-                details=usual[name] | ({"time_zone": time_zone} if time_zone else {}),
-            )
-        visited = VisitedTown(town, folder, shops)
+        visited = VisitedTown(town, folder, {name: settings[name] for name in sellers}, details)
         stack.push_async_callback(visited.kill)
-        await visited.restart()
+        await visited.restart(with_sellers=True)
         yield visited

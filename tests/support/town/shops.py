@@ -123,6 +123,19 @@ def seller_of(settings: Settings, runtime: Runtime) -> tuple[str, Service, BaseS
             )
 
 
+def seller_with_journal(
+    settings: Settings, runtime: Runtime, usual=seller_of
+) -> tuple[str, Service, BaseSeller]:
+    """Like `seller_of`, but a car park keeps its cars across restarts, as real ones do."""
+    if not isinstance(settings, ParkingSettings):
+        return usual(settings, runtime)
+    ports = DevicePorts(
+        clock=runtime.clock, random=runtime.random, journal=runtime.journal, secret=b"k"
+    )
+    seller = ParkingSeller(settings, ports, account=runtime.key_pair.public_key)
+    return "car_park", Service.PARK, seller
+
+
 ROLES = {ChargerSettings: "charger", ParkingSettings: "car_park", TollSettings: "toll"}
 """What the sellers are called in topics."""
 
