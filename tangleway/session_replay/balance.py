@@ -1,5 +1,6 @@
 """The owner's profit with each strategy: drivers' payments minus energy and peak charges."""
 
+import math
 from dataclasses import dataclass
 
 import msgspec
@@ -115,7 +116,7 @@ def verdict(played: PlayedPast) -> str:
 
     is_known = knows_payments(played)
     verb = "gain" if gain > 0 else "lose"
-    days = max(1, round(played.site.quarters / QUARTERS_A_DAY))
+    days = math.ceil(played.site.quarters / QUARTERS_A_DAY)
     period = "one day" if days == 1 else f"{days} days"
     start = f"You {verb} {abs(gain):,.0f} {currency} in {period} {IN_WORDS[strategy]}:"
     if is_known:

@@ -51,6 +51,9 @@ replayed."""
 
 WEEK_QUARTERS = 7 * QUARTERS_A_DAY
 
+LABEL_ROOM = 1.1
+"""A chart is this much higher than the limit, whose label stands above its line."""
+
 TICKS_MAX = 7
 """How many labels fit on a time axis."""
 
@@ -226,7 +229,7 @@ def _load_chart(
     title: str, axis: Axis, loads: Mapping[str, Sequence[float]], *, limit_w: int | None = None
 ) -> str:
     limit_kw = 0.0 if limit_w is None else limit_w / W_PER_KW
-    highest = max(limit_kw, *(max(values, default=0.0) for values in loads.values()))
+    highest = max(limit_kw * LABEL_ROOM, *(max(values, default=0.0) for values in loads.values()))
     chart = Chart(title, axis, linear_axis(highest))
     for strategy, values in loads.items():
         steps = enumerate([*values, values[-1]])  # The last value lasts a quarter hour, too.

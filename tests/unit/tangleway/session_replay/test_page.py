@@ -40,7 +40,8 @@ def test_captions_name_the_peaks_of_a_workplace_and_no_night() -> None:
     assert "night" not in day
 
 
-def test_gain_of_a_few_hours_is_that_of_one_day() -> None:
+def test_a_day_that_has_begun_counts_for_the_gain() -> None:
+    assert "You gain 264 EUR in 5 days" in replay_page(workplace(5))
     assert "You gain 53 EUR in one day" in replay_page(workplace(1))
 
 
