@@ -166,6 +166,7 @@ class Reason(StrEnum):
     AMOUNT_REACHED = translatable("the agreed amount is reached")
     TIME_IS_OVER = translatable("the agreed time is over")
     NO_CAR_AT_BARRIER = translatable("no car is detected: drive up to the barrier")
+    GATE_STAYED_SHUT = translatable("the gate did not open, so the toll was given back")
     NOT_ENTERED = translatable("this car has not entered")
     HAS_STAY = translatable(
         "this car already has a parking session here: pay for it, or call the staff"

@@ -60,8 +60,7 @@ async def test_visitor_chooses_the_vehicle_class_and_pays_once_despite_a_repeate
             assert town.balance("gate") == 3 * TOKEN
 
             await phone.load("/at/gate/truck")
-            await phone.tap(code=code)
-            assert "use another card" in await phone.until("Nothing was paid")
+            assert "holds too little for this: use another card" in await phone.tap(code=code)
         assert await at.cards.balance(await at.cards.find(code)) == 2 * TOKEN
 
 
@@ -218,5 +217,5 @@ async def test_a_barrier_that_does_not_open_costs_the_visitor_nothing(
             await phone.tap(code=code)
             page = await phone.until("Back")
         assert "Nothing was paid" in page
-        assert "the gate did not open" in page
+        assert "The gate did not open" in page
         assert await at.cards.balance(await at.cards.find(code)) == 5 * TOKEN
