@@ -7,6 +7,7 @@ import pytest
 from ledger_core import TOKEN
 from tangleway.buying import Ending
 from tangleway.negotiation import Cause
+from tests.support.old_journals import convert
 from tests.unit.vehicle_agent.real.bench import spending_limits
 from vehicle_agent.real.charge_visit import NOTE
 
@@ -205,6 +206,7 @@ def test_charge_saved_by_an_older_version_rechecks_whose_cable_it_is_unless_it_w
     saved = json.loads(car.do(car.runtime.journal.notes(NOTE))[NOTE])
     earlier = {"visit": saved["visit"], "limits": saved["limits"], "is_proved": is_proved}
     car.do(car.runtime.journal.note(NOTE, json.dumps(earlier).encode()))
+    car.do(convert(car.runtime.journal))
     mill.own = None
     car.start()
     car.say(plugged=0, charging=0)
