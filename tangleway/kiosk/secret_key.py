@@ -10,7 +10,14 @@ from pathlib import Path
 
 from ledger_core import KeyPair
 from tangleway.kiosk.cards.book import BALANCE_NOTE
-from tangleway.runtime import Journal, refuse_unless_gone, remove_marker, require_journal
+from tangleway.runtime import (
+    Journal,
+    JournalReader,
+    is_journal_missing,
+    refuse_unless_gone,
+    remove_marker,
+    require_journal,
+)
 from tangleway.settings import read_key, write_key
 
 KEY_FILE = "kiosk.key"
@@ -37,20 +44,41 @@ async def load_or_create_secret(folder: Path, journal: Journal) -> bytes:
         KeyFileError: The key cannot be read or written.
     """
     file = folder / KEY_FILE
-    otherwise = "to continue without the cards that were sold"
     saved = (await journal.notes(FINGERPRINT_NOTE)).get(FINGERPRINT_NOTE)
+    has_cards = not file.exists() and bool(await journal.notes(BALANCE_NOTE))
+    _check_key(file, saved, has_cards=has_cards)
     if not file.exists():
-        if saved or await journal.notes(BALANCE_NOTE):
-            problem = f"{file} is missing, and the cards in the journal need it"
-            refuse_unless_gone(file, problem, otherwise=otherwise)
         write_key(file, KeyPair.generate())
 
     secret = read_key(file).seed
-    fingerprint = hmac.digest(secret, b"fingerprint", "sha256")
-    if saved != fingerprint:
-        if saved:
-            problem = f"{file} has replaced the key that the cards in the journal need"
-            refuse_unless_gone(file, problem, otherwise=otherwise)
+    if saved != (fingerprint := _fingerprint(secret)):
         await journal.note(FINGERPRINT_NOTE, fingerprint)
     remove_marker(file)
     return secret
+
+
+def check_key_and_journal(folder: Path) -> None:
+    """Raise what a kiosk's start would raise about its key and journal, without changing them."""
+    require_kiosk_journal(folder)
+    file = folder / KEY_FILE
+    if is_journal_missing(folder / "journal.db"):
+        _check_key(file, None, has_cards=False)
+        return
+    with JournalReader(folder / "journal.db") as journal:
+        saved = journal.named_notes(FINGERPRINT_NOTE).get(FINGERPRINT_NOTE)
+        _check_key(file, saved, has_cards=not file.exists() and bool(journal.notes(BALANCE_NOTE)))
+
+
+def _check_key(file: Path, saved: bytes | None, *, has_cards: bool) -> None:
+    otherwise = "to continue without the cards that were sold"
+    if not file.exists():
+        if saved or has_cards:
+            problem = f"{file} is missing, and the cards in the journal need it"
+            refuse_unless_gone(file, problem, otherwise=otherwise)
+    elif _fingerprint(read_key(file).seed) != saved and saved:
+        problem = f"{file} has replaced the key that the cards in the journal need"
+        refuse_unless_gone(file, problem, otherwise=otherwise)
+
+
+def _fingerprint(secret: bytes) -> bytes:
+    return hmac.digest(secret, b"fingerprint", "sha256")

@@ -23,6 +23,7 @@ from tangleway.alerts.kinds.operations import (
 )
 from tangleway.alerts.problem import Problem
 from tangleway.runtime.discovery import Telemetry
+from tangleway.runtime.disk_reserve import FULL_BYTES
 from tangleway.runtime.errors import JournalUnavailableError
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
 from tangleway.runtime.runtime import Runtime
@@ -42,9 +43,6 @@ ALERT_DAYS = 42
 FREE_MIN_BYTES = 500_000_000
 """With less free space, there is an alert whatever the forecast says: an update of the system, or
 fifty charges at the same time, can use it up."""
-
-FULL_BYTES = 2_000_000
-"""With less free space, the disk counts as full: a site needs about that much to start."""
 
 LOOK_EVERY_S = 60.0
 """Interval between two looks at a disk that has enough space. [real s]"""
@@ -80,12 +78,12 @@ def is_read_only(folder: Path) -> bool:
     return hasattr(os, "statvfs") and bool(os.statvfs(folder).f_flag & os.ST_RDONLY)
 
 
-def unusable_disk(folder: Path) -> Problem | None:
-    """Return an alert if nothing can be written to a folder's disk."""
+def unusable_disk(folder: Path, *, least_bytes: int = FULL_BYTES) -> Problem | None:
+    """Return an alert if a folder's disk is full, or cannot be written."""
     try:
         if is_read_only(folder):
             return DISK_READ_ONLY(folder=folder)
-        if shutil.disk_usage(folder).free < FULL_BYTES:
+        if shutil.disk_usage(folder).free < least_bytes:
             return DISK_FULL(folder=folder)
     except OSError as error:
         return DISK_UNUSABLE(folder=folder, reason=error.strerror)

@@ -13,8 +13,10 @@ from structlog.typing import FilteringBoundLogger
 
 from tangleway.basics.own_code import check_may_load
 from tangleway.runtime.clock import Clock
+from tangleway.runtime.disk_reserve import DiskReserve
 from tangleway.runtime.errors import UnknownDriverError
 from tangleway.runtime.journal.journal import Journal
+from tangleway.runtime.journal.restore_mark import RestoreMark
 from tangleway.runtime.traces.recorder import TraceRecorder
 
 OptionsT = TypeVar("OptionsT", bound=msgspec.Struct)
@@ -67,6 +69,10 @@ class DevicePorts:
     """A key for hashes of personal data, which is not in the journal; empty if there is none."""
     traces: TraceRecorder | None = None
     """Records what the devices say and do; None in a simulation."""
+    restored: RestoreMark | None = None
+    """The journal's latest restore from a backup; None if it was never restored."""
+    disk: DiskReserve | None = None
+    """The space that is kept for a full disk; None for a car, and in a simulation."""
 
 
 def find_driver(name: str, *, known: Mapping[str, str], calls: Sequence[str]) -> type | str:

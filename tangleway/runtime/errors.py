@@ -168,6 +168,10 @@ class PaymentRefusedError(RefusedError):
         self.verdict = verdict
 
 
+class DiskFullError(JournalUnavailableError):
+    """The disk with the journal is full."""
+
+
 class JournalDamagedError(DamagedError):
     """The journal's file is damaged."""
 

@@ -45,9 +45,21 @@ def _configure(level: int, mask: SecretMask) -> None:
             partial(_without_secrets, mask=mask),
             log_renderer(),
         ],
-        logger_factory=structlog.WriteLoggerFactory(sys.stderr),
+        logger_factory=lambda *_: _LossyLogger(sys.stderr),
     )
     logging.basicConfig(handlers=[_Forwarder()], level=level, force=True)
+
+
+class _LossyLogger(structlog.WriteLogger):
+    """Drops a line that cannot be written, so that a full disk interrupts no sale."""
+
+    def msg(self, message: str) -> None:
+        """Write a line."""
+        with suppress(OSError):
+            super().msg(message)
+
+    log = debug = info = warn = warning = msg
+    fatal = failure = err = error = critical = exception = msg
 
 
 def _without_secrets(

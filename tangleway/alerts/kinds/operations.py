@@ -27,7 +27,8 @@ DISK_FULL = AlertKind(
     sales=Sales.STOP,
     cause="the disk with {folder} is full, so nothing is sold",
     remedy="delete files",
-    meaning="Nothing can be saved, so no payment can be taken.",
+    meaning="No new sale begins. A site uses its reserve, so that running charges can end and"
+    " parked cars can leave.",
     steps="Delete old logs and backups, but nothing else in the data folder. Under `site run`,"
     " sales resume by themselves.",
 )

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from ledger_core import EngineName, InputError, TanglewayError
+from ledger_core import EngineName, TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.basics.add_ons import load_add_on
 from tangleway.basics.command_name import install_advice
@@ -26,6 +26,7 @@ from tangleway.operations.folders.site_folder import NODE_SETTINGS
 from tangleway.operations.sites.edits import edit_warnings
 from tangleway.operations.sites.preparing import checked_site
 from tangleway.operations.sites.site_file import PartSettings
+from tangleway.operations.sites.stored_data import check_stored_data
 from tangleway.runtime import SystemClock
 from tangleway.settings import read_table
 from tangleway.supervision import delivery
@@ -47,7 +48,7 @@ class SiteCheck:
         try:
             with _same_folder_afterwards():
                 self._site = checked_site(path)
-        except InputError as error:
+        except TanglewayError as error:
             self._mistake = str(error)
         else:
             command = command_line("doctor", path, "--test-notification")
@@ -78,6 +79,12 @@ def _same_folder_afterwards() -> AbstractContextManager[None]:
 
 def _site_findings(site: PartSettings, *, sends_test: bool) -> Iterator[MachineFinding]:
     yield MachineFinding(f"{site.layout.file} is valid", name="site")
+    try:
+        check_stored_data(site, is_thorough=True)
+    except TanglewayError as error:  # The other checks read that data.
+        yield MachineFinding(str(error), standing=CheckStatus.FAILED, name="data")
+        return
+    yield MachineFinding("its keys, journals, receipts and ledger can be read", name="data")
     for warning in dict.fromkeys(_settings_warnings(site)):
         yield MachineFinding(warning, standing=CheckStatus.WARNING, name="site")
 

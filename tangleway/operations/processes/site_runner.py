@@ -31,6 +31,7 @@ from tangleway.operations.sites.own_ledger import on_own_ledger
 from tangleway.operations.sites.preparing import founding_seller, prepare, write_parts
 from tangleway.operations.sites.removed_parts import write_removed_parts
 from tangleway.operations.sites.site_file import PartSettings, read_parts
+from tangleway.operations.sites.stored_data import check_stored_data
 from tangleway.runtime import (
     BrokerUnavailableError,
     EndpointInUseError,
@@ -115,6 +116,7 @@ class SiteRunner:
         """Start everything, and leave it on a stack that stops it in the reverse order."""
         await running.enter_async_context(self._watch.open())
         await self._watch.wait_for_space()
+        check_stored_data(self._site, is_thorough=False)
         founder = founding_seller(self._site)  # Afterwards, a new seller has a key, too.
         site = prepare(on_own_ledger(self._site) or self._site)
         self._site = site

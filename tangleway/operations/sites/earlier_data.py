@@ -28,17 +28,17 @@ def require_earlier_data(site: PartSettings) -> None:
     """
     for folder in _lost_folders(site):
         require_folder(folder)
-    require_book(_book_of(site), noted_books(_journals(site)))
+    require_book(book_of(site), noted_books(journals_of(site)))
 
 
 def continue_book(site: PartSettings) -> None:
     """Join the books of a site's parts before any of them issues; after a loss, begin a series."""
-    book = _book_of(site)
+    book = book_of(site)
     lost = _lost_folders(site)
     now_us = SystemClock().now_us()
     folders = [Path(each.receipts) for each in site.sellers.values()]
     folders += [each / RECEIPTS for each in site.layout.gate_folders]
-    join_books(book, noted=noted_books(_journals(site)), folders=folders, now_us=now_us)
+    join_books(book, noted=noted_books(journals_of(site)), folders=folders, now_us=now_us)
     if any(book.file.is_relative_to(each) for each in lost):
         book.begin_series(now_us=now_us)
     for folder in lost:
@@ -59,12 +59,12 @@ def _lost_folders(site: PartSettings) -> list[Path]:
     return [folder for folder, sign in signs.items() if sign.exists() and is_empty(folder)]
 
 
-def _book_of(site: PartSettings) -> ReceiptBook:
+def book_of(site: PartSettings) -> ReceiptBook:
     seller = site.first_seller
     assert seller.receipt_book is not None, "the site provides it"
     return ReceiptBook(seller.receipt_book.folder_or(seller.receipts))
 
 
-def _journals(site: PartSettings) -> list[Path]:
+def journals_of(site: PartSettings) -> list[Path]:
     kiosks = [Path(site.kiosk.data, JOURNAL)] if site.kiosk else []
     return [*(Path(each.journal) for each in site.sellers.values()), *kiosks]

@@ -181,6 +181,20 @@ class BookDatabase:
                 " folder and the disk, or restore it"
             ) from error
 
+    def check(self, *, is_thorough: bool) -> None:
+        """Check that the file's list of tables can be read; thoroughly, all of its pages.
+
+        Raises:
+            UnavailableError: They cannot.
+        """
+        if not self.exists():
+            return
+        query = "PRAGMA quick_check(1)" if is_thorough else "SELECT 'ok' FROM sqlite_master"
+        with self.transaction() as file:
+            is_damaged = file.exec_driver_sql(query).scalar() not in {"ok", None}
+        if is_damaged:
+            raise UnavailableError(f"the book of receipts {self._file} is damaged: restore it")
+
     def close(self) -> None:
         self._engine.dispose()
 

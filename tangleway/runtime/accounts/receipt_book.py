@@ -101,6 +101,10 @@ class ReceiptBook:
         self.file = folder / BOOK_FILE
         self._database = BookDatabase(self.file)
 
+    def check_file(self, *, is_thorough: bool) -> None:
+        """See `BookDatabase.check`."""
+        self._database.check(is_thorough=is_thorough)
+
     def issue(self, receipt: SaleDocument, *, refunded: int, at: dt.datetime) -> list[SaleDocument]:
         """Store what is missing of a sale's documents, and return all of them, the receipt first.
 

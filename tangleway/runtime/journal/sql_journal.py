@@ -50,7 +50,9 @@ from tangleway.basics.private_files import make_private, narrow
 from tangleway.negotiation import State
 from tangleway.runtime.bulk_reading import rows_at_once, sqlite_of
 from tangleway.runtime.clock import SystemClock
+from tangleway.runtime.disk_reserve import DiskReserve
 from tangleway.runtime.errors import (
+    DiskFullError,
     JournalDamagedError,
     JournalInUseError,
     JournalUnavailableError,
@@ -202,6 +204,8 @@ def converted_errors(path: Path) -> Iterator[None]:
         # The lowest byte is the kind of error; the others give details.
         if getattr(cause, "sqlite_errorcode", 0) & 0xFF in _DAMAGED:
             raise JournalDamagedError(damaged(path)) from error
+        if getattr(cause, "sqlite_errorcode", 0) == sqlite3.SQLITE_FULL:
+            raise DiskFullError(f"{path}: the disk is full: delete other files") from error
         raise JournalUnavailableError(
             f"{path}: cannot use the journal: {cause}: check the file, its folder and the disk,"
             " then start again"
@@ -519,6 +523,8 @@ class SqlJournal:
             with self._converted_errors(), self._transaction() as connection:
                 return [(work(connection), None) for work in works]
         except Exception as error:  # noqa: BLE001 (it is raised where the work was requested)
+            if isinstance(error, DiskFullError) and DiskReserve(self._path.parent).give_part():
+                return self._execute_all(works)
             if len(works) == 1:
                 return [(None, error)]
         return [outcome for work in works for outcome in self._execute_all([work])]
