@@ -189,14 +189,25 @@ class StayBilling:
         """Return a lost ticket at the list price.
 
         Without a fixed price, it bills the longest possible stay: since the car park's records
-        began, but at most `owed_s_max`.
+        began, but at most `owed_s_max`. After a restore, the car may have entered since the backup,
+        so it pays at most for the time since that restore.
         """
+        price = self._site.settings.pricing.lost_ticket_price
+        began_us = self._site.stays.began_us
+        usual = self._ticket(memory, number=number, price=price, began_us=began_us)
+        if (restored_us := self._site.lacks_cars_since_us) is None:
+            return usual
+        since_restore = self._ticket(memory, number=number, price=None, began_us=restored_us)
+        return min(since_restore, usual, key=lambda each: self.debt(each).amount)
+
+    def _ticket(
+        self, memory: DialogueState, *, number: bytes, price: int | None, began_us: int
+    ) -> ParkedCar:
         settings = self._site.settings
         now_us = self._site.now_us()
-        price = settings.pricing.lost_ticket_price
         if price is None:
             earliest_us = now_us - self._site.real_us(settings.owed_s_max)
-            since_us = min(now_us, max(self._site.stays.began_us, earliest_us))
+            since_us = min(now_us, max(began_us, earliest_us))
             booked_until_us = now_us
             tariff = tariff_from(settings.pricing, self._entry_time(since_us), occupancy=0)
         else:

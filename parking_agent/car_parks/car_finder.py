@@ -12,8 +12,16 @@ from parking_agent.car_parks.departures import Departures
 from parking_agent.car_parks.lost_tickets import NO_CAR_AT_EXIT, ticket_for_known_car
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
-from parking_agent.car_parks.stays import NOT_ENTERED, ParkedCar, Passback
-from tangleway.negotiation import WAY_IS_FREE, Cause, Cfp, DialogueState, Needs, Refusal
+from parking_agent.car_parks.stays import NOT_ENTERED, ParkedCar
+from tangleway.negotiation import (
+    UNKNOWN_STAY,
+    WAY_IS_FREE,
+    Cause,
+    Cfp,
+    DialogueState,
+    Needs,
+    Refusal,
+)
 
 EXIT_HAS_OPENED = Refusal(
     "the exit has opened for this car: call the staff if it is still inside", Cause.EXIT_OPENED
@@ -111,9 +119,16 @@ class CarFinder:
         for parked in self._site.presumed_gone:
             if parked.car == memory.partner:
                 return self._car_or_wait(parked, call.needs)
-        if self._site.settings.passback is Passback.HARD:
+        if self._site.inside.is_hard:
             return Refusal.of(NOT_ENTERED)
-        return self._billing.ticket_for_unknown_car(memory, number=memory.dialogue)
+        lost_stay = call.stay if call.stay and call.stay != UNKNOWN_STAY else None
+        if lost_stay is None or self._site.lacks_cars_since_us is None:
+            return self._billing.ticket_for_unknown_car(memory, number=memory.dialogue)
+        # The buyer knows a stay that the backup lacks. Without a doubt, a kiosk would take this
+        # ticket for the sign of a car that has left long ago.
+        ticket = self._billing.ticket_for_unknown_car(memory, number=lost_stay)
+        ticket.note_doubt(ticket.since_us)
+        return ticket
 
     def _new_lost_ticket(self, memory: DialogueState, *, number: bytes) -> ParkedCar | Refusal:
         """Return a lost ticket for the vehicle that waits at the exit, or why there is none."""
@@ -123,7 +138,7 @@ class CarFinder:
             if len(matches := self._barriers.rules.cars_matching(vehicle)) == 1:
                 self._departures.take_back_left(matches[0])
                 return ticket_for_known_car(matches[0], number=number, buyer=memory.partner)
-        if self._site.settings.passback is Passback.HARD:
+        if self._site.inside.is_hard:
             return Refusal.of(NOT_ENTERED)
         return self._billing.ticket_for_unknown_car(memory, number=number)
 

@@ -11,7 +11,7 @@ from parking_agent.car_parks.bays import Bay
 from parking_agent.car_parks.billing import StayBilling
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
-from parking_agent.car_parks.stays import LostTicket, ParkedCar, Passback
+from parking_agent.car_parks.stays import LostTicket, ParkedCar
 from parking_agent.car_parks.way_in import STRANGER_S
 from parking_agent.car_parks.way_out import ExitPorts, WayOut
 from parking_agent.passes.barrier import DRIVE_OFF_S
@@ -250,7 +250,7 @@ class Departures:
         if any(not each.is_out for each in earlier):
             self._site.inside.double_entries += 1
             self._site.log.warning("a car at the entry has an open stay", bay=earlier[0].bay)
-            if self._site.settings.passback is Passback.HARD:
+            if self._site.inside.is_hard:
                 return False
 
         for parked in earlier:

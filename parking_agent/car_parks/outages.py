@@ -6,8 +6,11 @@ from ledger_core.units import US_PER_S
 from parking_agent.barriers import vehicle_seen
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
-from parking_agent.car_parks.stays import ONLINE_EVERY_S, excuse_outage, excuse_time
+from parking_agent.car_parks.stays import ONLINE_EVERY_S, ParkedCar, excuse_outage, excuse_time
 from parking_agent.car_parks.way_out import QUEUE_FREE_S
+
+COPYING_US = 60 * US_PER_S
+"""How long after the time of a backup its journal may have been copied. [µs]"""
 
 QUEUE_REPORTED_S = 300
 """How long a vehicle may block the exit before staff are called, and the wait is free for all cars.
@@ -37,16 +40,42 @@ class Outages:
         site = self._site.stays.site
         now_us = self._site.now_us()
         cars = (*self._site.cars, *self._site.presumed_gone)
+        if (mark := self._site.ports.restored) and mark.restored_at_us != site.restored_at_us:
+            site.restored_at_us = mark.restored_at_us
+            # Otherwise, a version that ignores the mark has run since.
+            if (site.online_us or 0) <= max(mark.restored_at_us, mark.backup_at_us + COPYING_US):
+                for parked in cars:
+                    self._excuse_lost_time(parked, since_us=site.online_us or mark.backup_at_us)
+                site.online_us = now_us
+                await self._site.save_all(cars)
+                return
         if site.online_us is None:
             if not cars:  # Otherwise, an outage just after the first entry would be billed.
                 site.online_us = now_us
                 await self._site.save_all()
             return
+        disk = self._site.ports.disk
         for parked in cars:
+            if disk is not None and disk.was_used:  # The exit may have been dead all along.
+                dead_us = max(0, now_us - max(site.online_us, parked.since_us))
+                excuse_time(parked, dead_us, pass_us=dead_us)
+                continue
             from_us = max(site.online_us, parked.since_us) + ONLINE_EVERY_S * US_PER_S
             excuse_outage(parked, from_us=from_us, until_us=now_us, speed=self._site.clock.speed)
         site.online_us = now_us
         await self._site.save_all(cars)
+
+    def _excuse_lost_time(self, parked: ParkedCar, *, since_us: int) -> None:
+        """Make the time since a backup free, and ask whether the car has left in it.
+
+        A debt from before is dropped too, because the car may have paid it when it left.
+        """
+        now_us = self._site.now_us()
+        free_from_us = max(since_us, parked.since_us)
+        if not parked.billed_in:
+            free_from_us = min(free_from_us, parked.paid_until_us)
+        excuse_time(parked, max(0, now_us - free_from_us), pass_us=max(0, now_us - since_us))
+        parked.note_doubt(now_us)
 
     async def excuse_network_outages(self) -> None:
         """Take each interval out of all stays that begins and ends without a network."""
@@ -82,7 +111,8 @@ class Outages:
                 and self._barriers.exit_barrier.closes_us < self._seen_us
             ):
                 self.exit_blocked_us += now_us - self._seen_us
-                if self.exit_blocked_us >= QUEUE_REPORTED_S * US_PER_S:
+                is_disk_full = (disk := self._site.ports.disk) is not None and disk.is_disk_full
+                if is_disk_full or self.exit_blocked_us >= QUEUE_REPORTED_S * US_PER_S:
                     await self._excuse_queue(self.exit_blocked_us - excused_us)
                     excused_us = self.exit_blocked_us
             else:

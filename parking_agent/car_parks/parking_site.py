@@ -11,7 +11,7 @@ import asyncio
 from collections.abc import Coroutine, Iterable
 
 from ledger_core import UnavailableError
-from ledger_core.units import US_PER_S
+from ledger_core.units import US_PER_DAY, US_PER_S
 from parking_agent.car_parks.bay_sensors import BaySensors
 from parking_agent.car_parks.sales import ParkingSales
 from parking_agent.car_parks.staff_list import StaffList, ToCheck
@@ -29,6 +29,9 @@ from tangleway.runtime import (
     SteadyTime,
     end_tasks,
 )
+
+LOST_CARS_STAY_US = 7 * US_PER_DAY
+"""How long after a restore a car without a record may be one that the backup lacks. [µs]"""
 
 BAY_REFUSALS = RefusalTexts(
     served="if that car is yours, buy with the same account, or drive away and come again",
@@ -57,7 +60,9 @@ class ParkingSite:
         self.stays = StayBook(ports.journal)
         self.sales = ParkingSales()
         self.staff_list = StaffList(self.stays)
-        self.inside = AntiPassback(settings.passback)
+        self.inside = AntiPassback(
+            settings.passback, is_lenient=lambda: bool(self.lacks_cars_since_us)
+        )
         self.closure: Closure | None = None
         """Why nobody can enter; None if everybody can."""
         self._tasks: set[asyncio.Task[None]] = set()
@@ -65,6 +70,13 @@ class ParkingSite:
     async def end_tasks(self) -> None:
         """End the work of `start_task`."""
         await end_tasks(*self._tasks)
+
+    @property
+    def lacks_cars_since_us(self) -> int | None:
+        """The time of a recent restore, which has lost the latest entries. [µs since 1970]"""
+        mark = self.ports.restored
+        is_recent = mark is not None and self.now_us() < mark.restored_at_us + LOST_CARS_STAY_US
+        return mark.restored_at_us if mark and is_recent else None
 
     @property
     def cars(self) -> tuple[ParkedCar, ...]:

@@ -73,9 +73,9 @@ class StaffList:
 
     def may_have_left_us(self, parked: ParkedCar) -> int | None:
         """Return when a car may have left without ending its stay; None if it cannot have."""
-        if parked.has_left or parked.ticket is not None:
+        if parked.has_left:
             return None
-        if parked.may_have_left_us is not None:
+        if parked.may_have_left_us is not None or parked.ticket is not None:
             return parked.may_have_left_us
         unknown = self.exit_of(parked)
         return None if unknown is None else unknown.at_us

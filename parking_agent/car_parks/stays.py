@@ -15,7 +15,7 @@ pass and reports it. Neither ever changes a price.
 
 import contextlib
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from enum import StrEnum
 
 import msgspec
@@ -81,13 +81,19 @@ def may_leave(end: DialogueEnd | None, *, lost_registers: bool, opens_on_fault: 
 class AntiPassback:
     """The cars inside, and the rule for cars that enter twice or leave without having entered."""
 
-    def __init__(self, rule: Passback) -> None:
+    def __init__(self, rule: Passback, *, is_lenient: Callable[[], bool] = lambda: False) -> None:
         self._rule = rule
+        self._is_lenient = is_lenient
         self._cars: dict[bytes, bytes] = {}
         self.double_entries = 0
         """Cars that entered, or wanted to, while they were inside."""
         self.exits_without_entry = 0
         """Number of cars that have left, or wanted to leave, without a recorded entry."""
+
+    @property
+    def is_hard(self) -> bool:
+        """Whether cars are refused. They are not while the records are known to lack some."""
+        return self._rule is Passback.HARD and not self._is_lenient()
 
     def check_entry(self, car: bytes, dialogue: bytes) -> str:
         """Return the problem with a car that wants to enter, or an empty text.
@@ -132,7 +138,7 @@ class AntiPassback:
         }
 
     def _raise_if_passback_is_hard(self, complaint: AnyReason) -> str:
-        if self._rule is Passback.HARD:
+        if self.is_hard:
             raise PassbackError(complaint)
         return str(complaint)
 
@@ -523,6 +529,8 @@ class SiteRecord(msgspec.Struct, kw_only=True):
 
     online_us: int | None = None
     """When the car park has last saved that it is online; None if it never has. [µs since 1970]"""
+    restored_at_us: int = 0
+    """The latest restore from a backup that the stays allow for; 0 if none. [µs since 1970]"""
     unknown_exits: list[UnknownExit] = msgspec.field(default_factory=list, name="exits")
     """Those that staff have yet to check, the earliest first."""
     strangers_us: list[int] = []

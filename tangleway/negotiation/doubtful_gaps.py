@@ -7,6 +7,7 @@ billed since the gap began: it has not `earned` that, and refunds it at the end.
 proof can still change who pays, and buyers of all releases get their money back.
 
 A payer can provoke gaps, so the agent limits the waived energy. The rest is billed, and *marked*.
+The restore of a backup is a gap without such a limit, which no proof ends.
 """
 
 from msgspec.structs import replace
@@ -62,6 +63,20 @@ class DoubtfulGaps:
         memory.metered_at_us = 0  # The next reading tells the buyer.
         self._judge(is_doubtful=is_doubtful)
 
+    def waive_rest(self, from_us: int, until_us: int) -> None:
+        """Waive all that follows the latest reading, because the site was restored in a gap."""
+        memory = self._memory
+        earlier = memory.gap
+        if memory.final or (earlier is not None and earlier.is_waiving):
+            return
+        gap = replace(self._new_gap(from_us, until_us), is_doubtful=True, is_waiving=True)
+        if earlier is not None:  # What it has waived stays waived.
+            energy_wh = gap.energy_wh - earlier.waived_wh
+            gap = replace(gap, energy_wh=energy_wh, cost=gap.cost - earlier.waived)
+        memory.gap = gap
+        memory.metered_at_us = 0  # The next reading tells the buyer.
+        self._count_waiver()
+
     def record_chunk(self, now_us: int) -> None:
         """Waive the bill's new chunk if that is due."""
         self._unanswered_since_us = self._unanswered_since_us or now_us
@@ -104,7 +119,7 @@ class DoubtfulGaps:
     def _judge(self, *, is_doubtful: bool = False) -> None:
         memory = self._memory
         gap = memory.gap
-        if gap is None or gap.is_proved:
+        if gap is None or gap.is_proved or memory.restored_at_us:
             return
         is_car_seen = self._evidence.proved_us >= gap.until_us - CAR_CHANGE_S * US_PER_S
         is_tried = gap.covers(self._evidence.tried_us) or gap.covers(self._tried_us)

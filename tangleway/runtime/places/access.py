@@ -335,6 +335,24 @@ class PlaceAccess:
             self._cars_at_start = {name: _with_bills_buyer(car) for name, car in saved.items()}
             self._cars.update(self._cars_at_start)
 
+    async def forget_counts(self, *, restored_at_us: int) -> None:
+        """Keep only the cable of each car that was in a backup, once for each restore.
+
+        Other cars may have been there since, and have paid for what the device has counted.
+        """
+        for name, car in list(self._cars_at_start.items()):
+            if car.since_us < restored_at_us != car.restored_at_us:
+                await self.update(
+                    name,
+                    restored_at_us=restored_at_us,
+                    register=None,
+                    last_bill=None,
+                    carried_wh=0,
+                    purchases={},
+                    payer="",
+                )
+                self._cars_at_start[name] = self._cars[name]
+
     async def _save(self, name: str, car: "Occupancy | None") -> None:
         self._unsaved.discard(name)
         if car is None:
@@ -526,6 +544,8 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether the site has paused the car while it charged, and it has taken no power since."""
     measured_w: int = 0
     """The power that the car has shown before it began to wait for cheaper hours. [W]"""
+    restored_at_us: int = 0
+    """The latest restore from a backup that had this car; 0 if none. [µs since the Unix epoch]"""
 
     @property
     def main_payer(self) -> str:

@@ -198,6 +198,8 @@ class AccountReceipts:
         find = self._book.of_session if sale.service is Service.PARK else self._book.of_sale
         if stored := await asyncio.to_thread(find, dialogue):
             return stored[0]
+        if sale.is_paid_in_lost_time:  # Its buyer has a receipt from the lost book.
+            return None
 
         key = self._stay_of(sale)
         if paid := sale.paid - unearned(sale):

@@ -285,6 +285,9 @@ class PaymentCollector:
         memory = self._memory
         record = settle.record.tobytes()
         is_own = bool(await self._earlier_vouchers.get(id_of_record(record).hex()))
+        if self._dialogue.is_restored:  # The lost original has had this voucher.
+            memory.is_paid_in_lost_time = True
+            is_own = True
         if memory.vouched_amount > int(settle.record["amount"]) and not is_own:
             shortfall = Shortfall(voucher=memory.voucher, settle=record)
             shortfall.check()

@@ -1,6 +1,8 @@
 """A car park's seller without an agent around it, with loops or cameras at its barriers."""
 
 import random
+from collections.abc import Mapping
+from types import MappingProxyType
 
 from parking_agent import BarrierSettings, DevicePorts, Position
 from parking_agent.parking_seller import ParkingSeller
@@ -45,13 +47,13 @@ class Park:
         *,
         journal: MemoryJournal | None = None,
         clock: ManualClock | None = None,
+        ports: Mapping[str, object] = MappingProxyType({}),
         **changes: object,
     ) -> None:
         self.clock = clock or ManualClock(speed=SPEED)
+        own = {"random": random.Random(1), "journal": journal, "secret": b"k", **ports}
         self.backend = ParkingSeller(
-            car_park("square", **changes),
-            DevicePorts(clock=self.clock, random=random.Random(1), journal=journal, secret=b"k"),
-            account=bytes(32),
+            car_park("square", **changes), DevicePorts(clock=self.clock, **own), account=bytes(32)
         )
 
     def agree(self, dialogue: int = 1) -> tuple[DialogueState, Terms]:

@@ -16,7 +16,8 @@ from tangleway.negotiation import (
     Tariff,
     Usage,
 )
-from tangleway.runtime import MemoryJournal, end_tasks
+from tangleway.runtime import MemoryJournal, RestoreMark, end_tasks
+from tangleway.runtime.disk_reserve import RESERVE_FILE, DiskReserve
 from tests.support.dialogues.memories import agreed, memory_of
 from tests.support.parking.park_bench import SPEED, Park, SensedPark
 from tests.support.town.shops import HOUR_PRICE
@@ -53,6 +54,34 @@ async def test_while_the_car_park_is_down_no_overstay_and_only_a_little_booked_t
     again = Park(journal=journal)
     await restarted(after, again, online_s=0, offline_s=0)
     assert again.backend.status["owed"] == after.backend.status["owed"]
+
+
+async def test_outage_on_a_full_disk_costs_nothing(tmp_path) -> None:
+    (tmp_path / RESERVE_FILE).touch()  # It is used up.
+    journal = MemoryJournal()
+    before = Park(journal=journal)
+    after = Park(journal=journal, ports={"disk": DiskReserve(tmp_path)})
+    await before.backend.open()
+    await before.backend.free(await before.enter(), DialogueEnd.FAILED)
+    await restarted(before, after, online_s=0, offline_s=HOUR_S)
+    assert after.backend.status["owed"] == 0
+
+
+async def test_restore_drops_the_lost_time_and_the_debt_once_and_lists_the_car() -> None:
+    journal = MemoryJournal()
+    before = Park(journal=journal)
+    await before.backend.open()
+    await before.backend.free(await before.enter(), DialogueEnd.FAILED)
+    backup_us = before.clock.now_us() + round(HOUR_S / SPEED * 10**6)
+    ports = {"restored": RestoreMark(backup_at_us=backup_us, restored_at_us=backup_us + 10**6)}
+    after, again = Park(journal=journal, ports=ports), Park(journal=journal, ports=ports)
+
+    await restarted(before, after, online_s=HOUR_S, offline_s=HOUR_S)
+    assert after.backend.status["owed"] == 0
+    assert [each.text for each in after.backend.to_check] == ["this car may have left"]
+
+    await restarted(after, again, online_s=HOUR_S, offline_s=0)
+    assert again.backend.status["owed"] == after.backend.status["owed"] > 0
 
 
 async def test_paid_exit_pass_survives_a_car_park_outage() -> None:
