@@ -6,6 +6,7 @@ The space is given back in small parts, because whatever has filled the disk may
 import contextlib
 import os
 import shutil
+from hashlib import shake_128
 from pathlib import Path
 
 from tangleway.runtime.clock import Clock
@@ -79,7 +80,7 @@ class DiskReserve:
             try:
                 os.posix_fallocate(file.fileno(), 0, RESERVE_BYTES)
             except (AttributeError, OSError):  # Zeros take no space on a disk that compresses.
-                file.write(os.urandom(missing))
+                file.write(shake_128().digest(missing))
 
     def _size(self) -> int:
         try:

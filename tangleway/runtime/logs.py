@@ -1,12 +1,13 @@
 """Sets up a process's log, including the lines that other code writes with `logging`."""
 
+import io
 import logging
 import sys
 import sysconfig
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TextIO, cast
 
 import structlog
 
@@ -45,21 +46,23 @@ def _configure(level: int, mask: SecretMask) -> None:
             partial(_without_secrets, mask=mask),
             log_renderer(),
         ],
-        logger_factory=lambda *_: _LossyLogger(sys.stderr),
+        logger_factory=structlog.WriteLoggerFactory(cast("TextIO", _LossyStream(sys.stderr))),
     )
     logging.basicConfig(handlers=[_Forwarder()], level=level, force=True)
 
 
-class _LossyLogger(structlog.WriteLogger):
-    """Drops a line that cannot be written, so that a full disk interrupts no sale."""
+class _LossyStream(io.TextIOBase):
+    """Drops the text that a stream cannot take, so that a full disk interrupts no sale."""
 
-    def msg(self, message: str) -> None:
-        """Write a line."""
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+
+    def write(self, text: str) -> int:
+        """Write and flush a text."""
         with suppress(OSError):
-            super().msg(message)
-
-    log = debug = info = warn = warning = msg
-    fatal = failure = err = error = critical = exception = msg
+            self._stream.write(text)
+            self._stream.flush()
+        return len(text)
 
 
 def _without_secrets(
