@@ -14,7 +14,7 @@ from tests.support.shares import slow_after
 
 CHARGING = Row(FULL_W, "charging, 11 of 11 kW: station's maximum")
 PAGE = "Charging 0.82 € Energy 2.03 kWh Price now: 0.40 €/kWh Stop Pause"
-HEALTHY = Look({1: CHARGING}, set(), {1: "This place is in use now."}, {1: PAGE}, {})
+HEALTHY = Look({1: CHARGING}, set(), {}, {1: PAGE}, {})
 
 
 @pytest.mark.parametrize(

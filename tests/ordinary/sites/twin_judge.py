@@ -97,7 +97,7 @@ def differences(plan, look, twin, *, excused=()):
         if not (may_differ or (is_same_text and is_same_power)):
             yield Failure("row outlasts its cause", outlet, f"{row} instead of {twins_row}")
 
-        pages = [(look.outlet_pages[outlet], twin.outlet_pages[outlet])]
+        pages = [(look.outlet_pages.get(outlet, ""), twin.outlet_pages.get(outlet, ""))]
         if is_same_text and _is_running(look.sale_pages.get(outlet, "")):
             pages.append((look.sale_pages[outlet], twin.sale_pages[outlet]))
         for page, twins_page in pages:

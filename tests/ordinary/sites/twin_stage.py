@@ -23,7 +23,7 @@ class Look(NamedTuple):
     alerts: set
     """Each alert and warning: what it is about, its kind, and its text."""
     outlet_pages: dict
-    """What a new visitor sees at each outlet."""
+    """What a new visitor sees at each outlet without a sale."""
     sale_pages: dict
     """At each outlet, the page of the driver whose car is still there."""
     full_s: dict
@@ -59,10 +59,12 @@ async def _look(stage):
     view, site = await stage._show(), stage.site
     here = [each for each in stage.plan.stays if not each.leaves_s]
     full = [each for each in here if each.needs_wh and stage._got_wh(each) >= each.needs_wh - 1]
+    # A stranger's phone at a running sale would make its latest gap doubtful.
+    unsold = [int(each.name) for each in view.outlets if not each.receipt]
     return Look(
         {int(it.name): Row(it.power_w, f"{it.state}, {it.why}") for it in view.outlets},
         {(name, it.kind, it.text) for it in (*view.alerts, *view.warnings) for name in it.about},
-        {it: await Phone(site).open(f"/at/{site.name}/{it}") for it in stage.bays},
+        {it: await Phone(site).open(f"/at/{site.name}/{it}") for it in unsold},
         {it.outlet: await _page(stage._people[it].phone) for it in here},
         {it.outlet: stage.record.traces[it.outlet].changes_s[-1] for it in full},
     )
