@@ -15,6 +15,7 @@ class Phone:
 
     def __init__(self, site):
         self.site, self.cookies, self.address, self.page = site, {}, ADDRESS, ""
+        self.visited = []
 
     @property
     def text(self):
@@ -23,6 +24,7 @@ class Phone:
 
     async def open(self, address="", form=None):
         self.address, before = urljoin(self.address, address), self.text
+        self.visited.append(self.address)
         cookies = "; ".join(f"{k}={v}" for k, (v, until) in self.cookies.items() if now() < until)
         headers = {"Host": "kiosk.example", "Origin": ADDRESS, "Cookie": cookies}
         target = self.address.replace(ADDRESS, f"http://{self.site.kiosk.listen}")

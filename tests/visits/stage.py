@@ -28,6 +28,7 @@ from charger_agent.agent import ChargerAgent
 from ledger_core import TOKEN, Currency
 from parking_agent import ParkingSettings
 from parking_agent.agent import ParkingAgent
+from parking_agent.toll import TollAgent
 from scenarios.simulation.clock import SimulatedClock
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import KioskSettings, desk_socket, run_kiosk
@@ -225,6 +226,11 @@ class Site:
         gates = {each: changed(getattr(settings, each), **gate) for each in QueuedGate.lanes}
         await self._prepare_kiosk(settings.name, **kiosk)
         await self._open(changed(settings, **gates), ParkingAgent, "car_park")
+        await wait(MINUTE)
+
+    async def toll_gate(self, settings):
+        await self._prepare_kiosk(settings.name)
+        await self._open(settings, TollAgent, "toll")
         await wait(MINUTE)
 
     async def driver(self, outlet=1, *, kw=11, euros=CARD_EUROS):

@@ -4,10 +4,14 @@ import pytest
 
 from tests.support.patience import until
 from tests.support.processes.browser import PROGRAM
+from tests.support.project import ON_CI
 
 PHONE = {"width": 360, "height": 640}
 
-needs_browser = pytest.mark.skipif(PROGRAM is None, reason="chromium is not installed")
+needs_browser = pytest.mark.skipif(
+    PROGRAM is None and not ON_CI, reason="chromium is not installed"
+)
+"""On CI, these tests fail without it."""
 
 
 async def text_of(page):

@@ -74,6 +74,7 @@ class Page:
 @asynccontextmanager
 async def browser(folder):
     """Run a browser with a new profile in a folder, and give a page in it."""
+    assert PROGRAM, "chromium is not installed"
     process = await asyncio.create_subprocess_exec(
         *(PROGRAM, "--headless=new", *ROOTS_OPTION, "--disable-gpu", "--remote-debugging-port=0"),
         *OFFLINE_OPTIONS,

@@ -80,6 +80,22 @@ function removeUntil(node, end) {
   }
 }
 
+function showPage(page) {
+  const hadFocus = main.contains(document.activeElement);
+  const state = main.dataset.state;
+  morph(main, page.querySelector("main"));
+  document.title = page.title;
+
+  // A page without a live region announces its new state by focusing its heading.
+  const status = document.getElementById("status");
+  const hasLostFocus = hadFocus && !main.contains(document.activeElement);
+  if (hasLostFocus || (!status && state !== main.dataset.state)) {
+    const target = status ?? main.querySelector("h1");
+    target.tabIndex = -1;
+    target.focus();
+  }
+}
+
 function schedule() {
   clearTimeout(timer);
   if (main.dataset.refresh) timer = setTimeout(update, main.dataset.refresh * 1000);
@@ -94,12 +110,7 @@ async function update() {
   if (!answer) {
     document.getElementById("age")?.removeAttribute("hidden");
   } else if (!answer.response.redirected && !answer.response.headers.has("Refresh")) {
-    const hadFocus = main.contains(document.activeElement);
-    morph(main, answer.page.querySelector("main"));
-    document.title = answer.page.title;
-    if (hadFocus && !main.contains(document.activeElement)) {
-      document.getElementById("status")?.focus();
-    }
+    showPage(answer.page);
   } else if (!isLeaving) {
     location.replace(answer.response.url);
   }
