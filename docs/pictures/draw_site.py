@@ -13,7 +13,7 @@ from tests.support.processes.servers import free_port
 CHARGING_S = 70
 """How long the cars charge before the pictures are taken."""
 
-PHONE = {"width": 360, "height": 450}
+PHONE = {"width": 360, "height": 490}
 
 MEMBERS = "Anna,04A1B2C4,,\nBen,04A1B2C5,,\n"
 
