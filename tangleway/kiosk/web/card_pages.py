@@ -79,6 +79,7 @@ class CardPages:
 
     def routes(self) -> list[web.RouteDef]:
         return [
+            web.get("/card/find", self._show_card),  # After Back; no code is that short.
             web.get("/card/{code}", self._redirect_scanned_card),
             web.get("/card", self._show_card),
             web.post("/card", self._store_card),

@@ -143,4 +143,6 @@ window.addEventListener("pageshow", (event) => {
     if (choice.value) showEstimate(choice.form);
   }
 });
+// A refusal is the answer to a form. Back and reload then load the page, and do not send the form.
+history.replaceState(null, "", location.href);
 schedule();
