@@ -7,25 +7,24 @@ only lets the site lower a limit sooner.
 from collections import deque
 from statistics import median_high
 
+from tangleway.devices.delays import TRANSPORT_S, USUAL_EFFECT_S, VALUE_AGE_S
+
 METER_INTERVAL_MAX_S = 60.0
 """The longest time between two values of a building's meter. [simulated s]"""
 
 METER_LAG_MAX_S = 60.0
 """The greatest age of a value when it arrives. [simulated s]"""
 
-JITTER_S = 5.0
-"""How much later than usual a value may arrive. [simulated s]"""
-
-SAMPLED_S = METER_INTERVAL_MAX_S + JITTER_S
+SAMPLED_S = METER_INTERVAL_MAX_S + TRANSPORT_S
 """A change that lasts this long cannot fall between two values of a meter. [simulated s]"""
 
 SETTLES_S = SAMPLED_S + METER_LAG_MAX_S
 """How long a meter may need to show a change. [simulated s]"""
 
-OUTLET_DELAY_S = 90.0
+OUTLET_DELAY_S = VALUE_AGE_S
 """How long an outlet's own meter may need to show a change. [simulated s]"""
 
-FOLLOWS_S = 20.0
+FOLLOWS_S = USUAL_EFFECT_S + TRANSPORT_S
 """How long a car and its station usually need to follow a lower limit. [simulated s]"""
 
 STEPS_KEPT = 4
@@ -52,4 +51,4 @@ class MeterDelay:
     @property
     def is_later_than_outlets(self) -> bool:
         """Whether even an outlet with a value each minute shows a car's start before the meter."""
-        return median_high(self._least_s or [0]) >= METER_LAG_MAX_S - 2 * JITTER_S
+        return median_high(self._least_s or [0]) >= METER_LAG_MAX_S - 2 * TRANSPORT_S

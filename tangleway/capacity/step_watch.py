@@ -154,7 +154,7 @@ class StepWatch:
             new = after.first._replace(cars_w=size_w)
             opposed = opposed_phases(old, new)
             is_later = new.at_s > steps[0].began_s
-            is_reversed = opposed and is_later and min(*old.phases_w, *new.phases_w) < 0
+            is_reversed = opposed and is_later and _may_be_reversed(old, new)
             if not (opposed == () or is_reversed or _shows_part(old, new)):
                 continue
 
@@ -203,6 +203,12 @@ def _is_balanced(value: GridValue) -> bool:
     Some meters also show 0 for each phase that exports.
     """
     return -VISIBLE_W <= sum(value.phases_w) <= COARSE_W or not all(value.phases_w)
+
+
+def _may_be_reversed(before: GridValue, after: GridValue) -> bool:
+    """Return whether two values have an export, and no battery can have turned their change."""
+    has_export = min(*before.phases_w, *after.phases_w) < 0
+    return has_export and not (_is_balanced(before) or _is_balanced(after))
 
 
 def _shows_part(before: GridValue, after: GridValue) -> bool:

@@ -23,7 +23,9 @@ pytestmark = pytest.mark.heavy
 
 
 @pytest.mark.seeds(
-    *slow_after(2, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26, 720075]),
+    *slow_after(
+        2, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26, 720075, 850036, 850047]
+    ),
     760118,
     84379955,
 )
@@ -69,8 +71,8 @@ def test_building_meter_setup_works_or_an_alert_names_the_configuration_mistake(
     assert verdict.misses == [], verdict
     if plan.setup.mistake:  # The judge accepts the loss only with the right alert, in time.
         assert verdict.overload_s == 0
-        late = [(at_s + 300, text) for at_s, text in record.alerts]
         is_due = plan.setup.mistake != NO_OUTLETS
+        late = [(at_s + 900, text) for at_s, text in record.alerts if is_due]
         for alerts in ([], [(0, "building meter: it sends nothing")], late):
             misses = Verdict(plan, replace(record, alerts=alerts)).misses
             assert misses == verdict.accepted + ["alert"] * is_due
