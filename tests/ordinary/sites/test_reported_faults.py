@@ -15,7 +15,6 @@ pytestmark = pytest.mark.heavy
 FORMS = {
     # The driver, the connector that the status names, and its other fields.
     "no error": ("ocpp16", 1, {"errorCode": "NoError"}),  # tfocpp
-    "EVSE, as an event": ("ocpp201", 1, {"component": {"name": "EVSE", "evse": {"id": 1}}}),
     "station, unknown code": ("ocpp16", 0, {"errorCode": "Error"}),  # lbbrhzn/ocpp 1248
     "station, OCPP 2": ("ocpp201", 0, {}),
     "no code": ("ocpp16", 1, {}),
@@ -52,20 +51,6 @@ def play_form(steps, form):
                 super().send_status(connector)
 
         def send(self, word):
-            if "component" in fields:
-                now = self.time.now()
-                event = fields | {
-                    "eventId": 1,
-                    "timestamp": now,
-                    "trigger": "Delta",
-                    "eventNotificationType": "HardWiredNotification",
-                    "variable": {"name": "AvailabilityState"},
-                    "actualValue": word,
-                }
-                self.link.send(
-                    "NotifyEvent", {"generatedAt": now, "seqNo": 0, "eventData": [event]}
-                )
-                return
             status = {"connectorId": number, "status": word}
             if driver == "ocpp201":
                 status = {"evseId": number, "connectorId": number, "connectorStatus": word}
@@ -73,15 +58,7 @@ def play_form(steps, form):
 
         def report_fault(self, *, on):
             self.is_faulted = on
-            if "component" in fields:
-                self.send(
-                    "Faulted"
-                    if on
-                    else "Occupied"
-                    if self.connectors[1].transaction
-                    else "Available"
-                )
-            elif number:
+            if number:
                 self.send_status(self.connectors[1])
             else:
                 self.send("Faulted" if on else "Available")

@@ -21,8 +21,6 @@ class EvsePlugs:
         self._is_named = False  # Whether the running transaction has named its plug.
         self.with_cable = 1
         """The number of the plug that has a cable, or has had one last."""
-        self.is_evse_faulted = False
-        """Whether the EVSE's own `AvailabilityState` is `Faulted`."""
 
     def receive_status(self, message: Payload, *, is_in_use: bool) -> str:
         """Process a StatusNotification; return the EVSE's status, or nothing if it is unaffected.
