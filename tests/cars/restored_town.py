@@ -23,6 +23,9 @@ CARS = ("anna", "ben")
 ROUNDING = 0.01
 """[tokens]"""
 
+ENTRY_US = 15 * 10**6
+"""How long a car takes to reach the entry."""
+
 CALM_S = 10 * MINUTE
 """After this time, nothing may be left of the restore."""
 
@@ -116,20 +119,29 @@ class RestorableTown:
         return [each.hold for each in self.town.ledger.holds.values() if each.open]
 
     def payments(self, car, seller):
-        """Return when each payment on the ledger was first signed for, and its amount. [tokens]"""
+        """Return when each payment on the ledger was first signed for, and its amount. [tokens]
+
+        A refund counts as a negative payment.
+        """
         records = self.town.ledger.records
         found = []
         for record in (each.record for each in records.values()):
             if int(record["kind"]) in {Kind.SETTLE, Kind.TRANSFER}:
-                first = records[record["target"].tobytes()].record if _settles(record) else record
+                first = self._first_of(record)
                 parties = first["issuer"].tobytes(), first["target"].tobytes()
                 if parties == (key_of(car).public_key, key_of(seller).public_key):
                     found.append((int(first["issued_at"]), int(record["amount"]) / TOKEN))
+                elif parties == (key_of(seller).public_key, key_of(car).public_key):
+                    paid = records.get(record["digest"].tobytes())
+                    first = self._first_of(paid.record) if paid else record
+                    found.append((int(first["issued_at"]), -int(record["amount"]) / TOKEN))
         return found
 
-
-def _settles(record):
-    return record["kind"] == Kind.SETTLE
+    def _first_of(self, payment):
+        """Return the hold of a settlement, or a transfer itself."""
+        if payment["kind"] != Kind.SETTLE:
+            return payment
+        return self.town.ledger.records[payment["target"].tobytes()].record
 
 
 class _Marked:
@@ -236,12 +248,18 @@ class TownDay:
             f"{each} has not got out"
             for each in self.purchases
             if each.seller == "square" and each.price and not each.is_served
+            if not self._needs_phone(each)
         ]
         for car in CARS:
             for seller in SELLERS:
                 own = [it for it in self.purchases if (it.car, it.seller) == (car, seller)]
                 found += overpaid(own, self.town.payments(car, seller), lost_us=self._lost_us)
         return found
+
+    def _needs_phone(self, stay):
+        """Return whether neither the car nor the car park knows a stay, which is a known limit."""
+        are_both_restored = {stay.car, "square"} <= set(self.plan.restored)
+        return are_both_restored and self._backup_us - ENTRY_US <= stay.began_us < self._loss_us
 
     async def _lose_and_restore(self):
         plan = self.plan
@@ -250,6 +268,7 @@ class TownDay:
         copied_us = self.road.clock.now_us()
         await wait(plan.lost_s)
         async with self._in_call:
+            self._backup_us, self._loss_us = backup.at_us, self.road.clock.now_us()
             if plan.loses_ledger:
                 self._lost_us = range(copied_us, self.road.clock.now_us())
             await self.town.restore(

@@ -2,12 +2,21 @@
 
 import pytest
 
-from tests.cars.restored_town import Purchase, RestorableTown, overpaid
+from tests.cars.restored_town import Purchase, RestorableTown, TownDay, overpaid
 from tests.cars.road import AT_M, HOUR_PRICE, trip
+from tests.support.shares import slow_after
 from tests.support.town.town import key_of
 from tests.visits.virtual_time import HOUR, MINUTE, wait
 
 pytestmark = pytest.mark.heavy
+
+
+@trip
+@pytest.mark.seeds(*slow_after(2, [2, 856026, 0, 856010, 856022, 856025]))
+async def test_random_restore_of_a_town_repeats_no_payment_and_leaves_no_hold(road, seed):
+    day = TownDay(road, seed)
+    await day.play()
+    assert day.faults() == [], day.plan
 
 
 @pytest.mark.parametrize(

@@ -140,7 +140,10 @@ class CarParkVisit:
                 await self._renew()
             if self.is_inside and self._has_just_opened(self.entry_opened_us):
                 return
-            if self.is_inside:
+            if self.is_inside and self._is_from_backup:  # It has left in the lost time.
+                await self.pause()
+                await self._begin_stay(car)
+            elif self.is_inside:
                 order = self._with(time_s=S_PER_MINUTE, is_at_entry=True, car=car)
                 await self._buyer.ask_at_barrier(order, stay=self._stay)
             else:
@@ -341,6 +344,10 @@ class CarParkVisit:
             await self._record_exit()  # Staff have let the car out.
             return
 
+        if offer.terms.place != NO_BAY and self._is_from_backup:
+            # It may have left in the lost time, which a restored car park does not know either.
+            await self._buyer.decline(offer, "the car was restored, and pays at the exit")
+            return
         if offer.terms.place != NO_BAY:
             await self._begin(offer)
             self._renews_us = 0
