@@ -197,13 +197,16 @@ def test_three_phases_that_count_as_one_are_soon_limited_as_three(driver, option
         play(steps, driver, plan=outlet(driver, 3, 16, site_a=19, site_phases=1 if options else 3))
 
 
-def test_outlet_that_ignores_its_limits_above_its_rating_stays_off_after_its_stop():
+def test_outlet_that_ignores_its_limits_above_its_rating_stays_off_after_its_second_stop():
     async def steps(stage):
         stage.bay.cable.limit(11_040)
         with patch.object(stage.bay.cable, "limit"):
             await stage.start_charge()
-            await wait(500)
-        assert stage.bay.cable.trace.between_wh(0, story_s()) < 11_040 * 150 / 3_600
+            await wait(1_200)
+        trace = stage.bay.cable.trace
+        assert trace.between_wh(0, 350) < 11_040 * 150 / 3_600
+        assert trace.between_wh(350, 700) < 11_040 * 150 / 3_600
+        assert trace.between_wh(700, story_s()) == 0
         assert "its charge was stopped" in await stage.alerts()
 
     with with_settings(power_w_max=4_200, phases=3):
