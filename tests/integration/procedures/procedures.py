@@ -510,6 +510,8 @@ async def restore(site):
     shutil.rmtree(site.folder)
     await _restore(site)
     await site.start()
+    site.expected.is_restored = True
+    site.expected.alerts.add("cars-to-check")
 
 
 @procedure("operating/network.md")

@@ -61,6 +61,8 @@ class Expected:
     """The customers whose sale ends: `visitor`, `member`, `parker`."""
     are_ended_free: bool = False
     """Whether their charges cost nothing. Otherwise, they pay up to the last reading."""
+    is_restored: bool = False
+    """Whether the running sales come from a backup, so that they cost less than they have used."""
     reason: str = ""
     parking_reason: str = ""
     """What the visitor's and the parked driver's page then say; regular expressions."""

@@ -38,6 +38,8 @@ async def harms(site):
         if who in site.expected.ended:  # Its last reading may be before the last energy.
             due[who] = (0, 0) if site.expected.are_ended_free else (2 * ROUNDING, cost)
     leaving, buying = await asyncio.gather(_leave_car_park(site, due), _buy_later(site, due))
+    if site.expected.is_restored:
+        due |= {who: (0, due[who][1]) for who in (*CONNECTORS, "parker")}
     return [*found, *leaving, *buying, *await _check_books(site, due)]
 
 
