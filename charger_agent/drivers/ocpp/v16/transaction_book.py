@@ -131,6 +131,27 @@ class TransactionBook:
         self._note_id(new.id)
         return new, True
 
+    async def add_lost(self, transaction: int, connector: int, *, meter_wh: int) -> bool:
+        """Add a transaction that has replaced an open one since a backup; return whether it has.
+
+        Its id shows that: only this agent can have assigned it, and later than all known ones.
+        """
+        known = await self.load()
+        has_open = any(each.connector == connector for each in await self.open_transactions())
+        if not (has_open and max(known) < transaction < self._next_id(known)):
+            return False
+        known[transaction] = StartedTransaction(
+            id=transaction,
+            connector=connector,
+            token="",
+            meter_start=meter_wh,
+            timestamp="",
+            status="Accepted",
+            at_us=self._clock.now_us(),
+        )
+        await self._save(known[transaction])
+        return True
+
     async def has_right_id(self, stop: dict[str, Any]) -> bool:
         """Return whether a stop message contains the id of the transaction that it ends.
 
