@@ -43,8 +43,7 @@ class FollowedRegister:
         if not (change_wh := value_wh - self.value_wh):
             return 0
 
-        is_recent = 0 <= at_s - self.moved_at_s < self.late_s
-        since_s = self._moved_before_s if is_recent else self.moved_at_s
+        since_s = self.counted_until_s(at_s)
         flowed_wh = metered_w_max(self.power_w_max) * abs(at_s - since_s) / S_PER_HOUR
         possible_wh = flowed_wh + max(step_wh, COARSE_WH)
         returned_wh = change_wh + self.skipped_wh
@@ -64,9 +63,16 @@ class FollowedRegister:
             self.skipped_wh = change_wh
 
         self.value_wh = value_wh
-        if not is_recent:
+        if not self._is_recent(at_s):
             self._moved_before_s, self.moved_at_s = self.moved_at_s, at_s
         return rise_wh
+
+    def counted_until_s(self, at_s: float) -> float:
+        """Return the time up to which no further energy can be reported at `at_s`. [s]"""
+        return self._moved_before_s if self._is_recent(at_s) else self.moved_at_s
+
+    def _is_recent(self, at_s: float) -> bool:
+        return 0 <= at_s - self.moved_at_s < self.late_s
 
     def without_jump(self, value_wh: float, *, at_s: float, step_wh: float = COARSE_WH) -> float:
         """Process a value, and return it less an impossible rise that it contains. [Wh]"""
