@@ -130,6 +130,20 @@ async def test_time_that_cannot_be_met_is_bought_only_after_a_warning(site):
 
 
 @visit(**ONE)
+async def test_page_warns_of_a_low_card_and_explains_the_trial(site):
+    await open_at(site, "14:00")
+    driver = await site.driver(euros=5)
+    await driver.scan(f"{driver.path}?ready_by=23:00")
+    assert "the site plans for a large charge" in driver.phone.text
+    await driver.press("charge for up to", code=driver.code, ready_by="23:00", kwh="40")
+    await driver.plug()
+    await until_state(driver.phone, "charging")
+    assert "so that the site can measure its power" in driver.phone.text
+    await until_state(driver.phone, "waits-for-price")
+    assert "ends at 5.00 €, which buys at most 25 kWh" in driver.phone.text
+
+
+@visit(**ONE)
 async def test_form_that_is_sent_after_its_hour_buys_nothing(site):
     await open_at(site, "21:54")
     driver = await site.driver()

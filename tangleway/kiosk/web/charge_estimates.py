@@ -6,6 +6,8 @@ The start comes from the function with which a site plans, for a car that has th
 import math
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from charger_agent.drivers.plausibility import HIGH_VOLTAGE_PERCENT
 from charger_agent.power.forecast import CarLoad, latest_starts_s, plan_starts
 from charger_agent.power.planner import LARGE_CHARGE_WH, USUAL_POWER_W
@@ -65,6 +67,13 @@ def charge_estimate(quote: ShownPrice, *, now_us: int) -> ChargeEstimate | None:
         cost_now=quote.tariff.planned(now_us, lasts_us=lasts_us).cost(usage),
         reachable_wh=reachable_wh if reachable_wh < quote.expected_wh else None,
     )
+
+
+def short_of_money_wh(quote: ShownPrice, limit: int) -> int | None:
+    """Return what a limit buys, if a charge with a departure time may need more. [Wh]"""
+    affordable_wh = _affordable_wh(replace(quote, at_most=limit))
+    is_short = quote.ready_by_us and affordable_wh < (quote.expected_wh or LARGE_CHARGE_WH)
+    return int(affordable_wh) if is_short else None
 
 
 def _affordable_wh(quote: ShownPrice) -> float:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import msgspec
 from aiohttp import web
 
+from charger_agent.power.planner import TRIAL_S
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.kiosk.kiosk import Kiosk
@@ -19,6 +20,7 @@ from tangleway.kiosk.sales.saved_sales import SaleStage, VisitorSale
 from tangleway.kiosk.web.bank_pages import BankPages
 from tangleway.kiosk.web.cable_values import doubtful_gap, is_cable_hidden
 from tangleway.kiosk.web.card_pages import CardPages
+from tangleway.kiosk.web.charge_estimates import short_of_money_wh
 from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
 from tangleway.kiosk.web.phones import Phones, phone_of
@@ -204,11 +206,17 @@ class SalePages:
         cost = sale.paid if live is None else cost_now(live, speed=self._kiosk.clock.speed)
         latest = None if live is None else live.purchases.latest
         tariff = None if latest is None or latest.terms is None else latest.terms.tariff
+        earlier = () if live is None else live.purchases.agreements[:-1]
+        time_s = sum(each.bill.usage.stay_s for each in earlier)
+        time_s += 0 if progress is None else progress.time_s
         return {
             "headline": words.gettext(HEADLINES[state], time=start),
             "progress": progress,
             "cost": cost,
             "at_most": _cost_max(sale),
+            "short_of_money_wh": short_of_money_wh(sale.quote, _cost_max(sale)),
+            "time_s": time_s,
+            "may_be_trial": ready_us > now_us and time_s < TRIAL_S,
             "start": start,
             "ready_at": words.time_of_day(ready_us, sale.quote.zone) if ready_us > now_us else "",
             "rate": present_rate(tariff, now_us, words) if tariff else "",

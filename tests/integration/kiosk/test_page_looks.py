@@ -182,6 +182,22 @@ async def test_page_without_a_live_region_focuses_the_heading_of_a_new_state(gal
         assert await page.run("document.activeElement.localName") == "h1"
 
 
+async def test_second_half_of_a_double_tap_follows_no_link(gallery, tmp_path):
+    """The page's clock is stopped, so the tap comes right after its load."""
+    async with showing(gallery, tmp_path, "sale stopping") as (page, _):
+        x, y = await page.run("""
+            performance.now = () => loadedAt;
+            window.tapped = new Promise((done) => window.addEventListener(
+                "click", (event) => done([event.target.localName, event.defaultPrevented])));
+            const box = document.querySelector("footer a").getBoundingClientRect();
+            [box.x + box.width / 2, box.y + box.height / 2]""")
+        for kind in ("mousePressed", "mouseReleased"):
+            await page.ask(
+                "Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1
+            )
+        assert await page.run("tapped") == ["a", True]
+
+
 async def test_page_says_how_old_it_is_while_the_kiosk_does_not_answer(gallery, tmp_path):
     async with showing(gallery, tmp_path, "sale charging") as (page, shown):
         assert "last updated" not in await text_of(page)

@@ -5,6 +5,10 @@
 // How long an update may take before the page says that it is old.
 const ANSWER_MS = 8000;
 
+// The second half of a double tap would hit whatever the next page has in that place.
+const DOUBLE_TAP_MS = 600;
+
+const loadedAt = performance.now();
 const main = document.querySelector("main");
 let timer;
 let latestUpdate = 0;
@@ -132,6 +136,10 @@ async function showEstimate(form) {
 
 document.addEventListener("change", (event) => {
   if (event.target.closest(".ready")) showEstimate(event.target.form);
+});
+document.addEventListener("click", (event) => {
+  const isEarly = event.isTrusted && performance.now() < loadedAt + DOUBLE_TAP_MS;
+  if (isEarly && document.getElementById("status")) event.preventDefault();
 });
 document.addEventListener("submit", () => { isLeaving = true; });
 document.addEventListener("visibilitychange", update);
