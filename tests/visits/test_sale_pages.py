@@ -283,8 +283,8 @@ async def test_refusal_at_the_exit_names_the_debt_and_goes_once_the_card_has_eno
     phone = parker.phone
     await until_state(phone, "due")
     await parker.press("Pay and open the exit")
-    await wait(10)
-    assert "Your card holds 1.00 €, but you owe 2.00 €" in await phone.open()
+    assert "use another card" in phone.text
+    assert set(re.findall(r"([\d.]+) €", phone.text)) == {"2.00", "1.00", "6.00"}
 
     await add_to_card(site, parker.code, euros=3)
     await phone.open()
