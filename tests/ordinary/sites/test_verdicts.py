@@ -13,14 +13,14 @@ from tests.ordinary.sites.twin_stage import Look, looking
 from tests.support.shares import slow_after
 
 CHARGING = Row(FULL_W, "charging, 11 of 11 kW: station's maximum")
-PAGE = "Charging 0.82 € Energy 2.03 kWh Price now: 0.40 €/kWh Stop Pause"
+PAGE = "Charging 0.82 € Energy 2.03 kWh Time 1 h 2 min Price now: 0.40 €/kWh Stop Pause"
 HEALTHY = Look({1: CHARGING}, set(), {}, {1: PAGE}, {})
 
 
 @pytest.mark.parametrize(
     ("change", "causes"),
     [
-        ({"sale_pages": {1: PAGE.replace("2.03", "1.5")}}, []),
+        ({"sale_pages": {1: PAGE.replace("2.03 kWh Time 1 h", "1.5 kWh Time")}}, []),
         ({"alerts": {("1", "limit-ignored", "it ignores")}}, ["alert outlasts its cause"]),
         ({"rows": {1: CHARGING._replace(power_w=4_140)}}, ["row outlasts its cause"]),
         ({"rows": {1: CHARGING._replace(text="charging, late")}}, ["row outlasts its cause"]),

@@ -15,7 +15,7 @@ from tests.ordinary.sites.page_judge import WAIVER
 from tests.ordinary.sites.swaps import accepted_swap
 from tests.ordinary.sites.twin_stage import healed_s, looking, twin_look
 
-NUMBER = re.compile(r"\d+([.:]\d+)?")
+NUMBER = re.compile(r"(\d+ h )?\d+ (h|min|s)\b|\d+([.:]\d+)?")
 GAP = re.compile(r"; cable unseen for .*|The site could not see your cable .*? kWh\. ")
 
 ESTIMATE = re.compile("about [0-9]|is an estimate")
