@@ -60,7 +60,9 @@ async def _look(stage):
     here = [each for each in stage.plan.stays if not each.leaves_s]
     full = [each for each in here if each.needs_wh and stage._got_wh(each) >= each.needs_wh - 1]
     # A stranger's phone at a running sale would make its latest gap doubtful.
-    unsold = [int(each.name) for each in view.outlets if not each.receipt]
+    # A purchase may be between two agreements, and then has no receipt.
+    paid = {each.outlet for each in here if stage.record.visits[each].has_paid}
+    unsold = [int(it.name) for it in view.outlets if not (it.receipt or int(it.name) in paid)]
     return Look(
         {int(it.name): Row(it.power_w, f"{it.state}, {it.why}") for it in view.outlets},
         {(name, it.kind, it.text) for it in (*view.alerts, *view.warnings) for name in it.about},
