@@ -65,6 +65,10 @@ class KeptRecords:
             payload = self._records.pop(next(iter(self._records)))
             self._payloads_size -= len(payload or b"")
 
+    def share_closed_holds(self, other: "KeptRecords") -> None:
+        """Use the same list of closed holds as `other`."""
+        self._closed = other._closed
+
     def note_closed(self, hold_id: bytes) -> None:
         """Never submit a closed hold again: it would return without the record that closed it."""
         self._closed[hold_id] = None
