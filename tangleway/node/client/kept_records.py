@@ -9,6 +9,7 @@ records.
 import asyncio
 import math
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Self
 
 from ledger_core import RECORD_SIZE, Records, Verdict, id_of_record, parse_records, rules
 from tangleway.node.client.replies import Answer
@@ -65,7 +66,7 @@ class KeptRecords:
             payload = self._records.pop(next(iter(self._records)))
             self._payloads_size -= len(payload or b"")
 
-    def share_closed_holds(self, other: "KeptRecords") -> None:
+    def share_closed_holds(self, other: Self) -> None:
         """Use the same list of closed holds as `other`."""
         self._closed = other._closed
 
