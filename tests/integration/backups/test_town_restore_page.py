@@ -117,6 +117,7 @@ def test_members_go_on_after_accepting_the_loss_and_a_repeated_cash_out_needs_co
     said = restore_node(town, monkeypatch)
 
     assert "the ledger lacks all later payments" in said
+    assert "may go on without a warning" in said
     with pytest.raises(OldCopyError, match="--accept-copy"):
         asyncio.run(read_balance())
     follow(town, "If payments are lost")
