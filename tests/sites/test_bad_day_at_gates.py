@@ -69,7 +69,7 @@ def test_toll_paid_by_phone_settles_a_gantrys_crossing_and_staff_clear_the_rest(
             await phone.tap(code=owner.card, plate=plate)
             paid = await phone.until("The toll is paid")
             assert plate not in phone.address + paid + await receipt_on(phone)
-            return re.sub(r"/sale/[\w-]+|holds [\d.]+", "", paid)
+            return re.sub(r'/sale/[\w-]+|holds [\d.]+|amount="\d+">Your card', "", paid)
 
         return owner.on_phone(visit)
 

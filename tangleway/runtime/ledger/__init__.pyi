@@ -13,7 +13,6 @@ from .history import (
     own_since as own_since,
 )
 from .holds import (
-    HeldMoney as HeldMoney,
     held_money as held_money,
     open_holds as open_holds,
 )

@@ -1,12 +1,11 @@
 """Finds the open holds of an account. A balance does not include their money."""
 
 from collections.abc import AsyncIterator
-from datetime import UTC, datetime
-from typing import NamedTuple
 
-from ledger_core import CLOCK_SKEW_MAX_US, Hold, Kind, format_money, record_ids, rules
+from ledger_core import CLOCK_SKEW_MAX_US, Hold, Kind, record_ids, rules
 from ledger_core.units import S_PER_DAY, US_PER_S
 from tangleway.negotiation import HOLD_DAYS_MAX, ends_us
+from tangleway.runtime.held_sum import HeldMoney
 from tangleway.runtime.ledger.history import latest_first
 from tangleway.runtime.ledger.port import LedgerPort
 from tangleway.runtime.ledger.questions import LedgerQuestions
@@ -14,36 +13,6 @@ from tangleway.runtime.ledger.questions import LedgerQuestions
 ALWAYS_READ = 1_000
 """This many of an account's latest transactions are searched however old they are: an unused card
 may have an expired hold. Beyond them, the search ends where all holds have expired."""
-
-
-class HeldMoney(NamedTuple):
-    """The money that an account has reserved in its open holds; false if there is none."""
-
-    amount: int = 0
-    """[base units]"""
-    until_us: int = 0
-    """When the last of them ends. [µs since 1970]"""
-
-    def __bool__(self) -> bool:
-        return self.amount > 0
-
-    @property
-    def until(self) -> str:
-        """That time, for people."""
-        return f"{datetime.fromtimestamp(self.until_us // US_PER_S, UTC):%Y-%m-%d %H:%M} UTC"
-
-    def __str__(self) -> str:
-        return f"{format_money(self.amount)} on hold until {self.until}"
-
-    @property
-    def addition(self) -> str:
-        """The words that follow a balance; empty if nothing is on hold."""
-        return f", plus {self}" if self else ""
-
-    def on_card(self, balance: int) -> str:
-        """Return what a card with this money has, if its balance is too low. [base units]"""
-        free = f"only {format_money(balance)}" if balance else "nothing"
-        return f"the card has {free} to spend, but {self}"
 
 
 async def open_holds(
