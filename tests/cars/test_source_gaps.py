@@ -131,6 +131,7 @@ async def test_car_unsure_of_its_outlet_tries_one_briefly_and_then_waits_for_its
     road, is_own
 ):
     anna = await arrive(road, TRACKER)
+    await wait(3)  # Otherwise the tracker's next report can fall between the two cables.
     first, second = (1, 2) if is_own else (2, 1)
     for outlet in (first, second):
         anna.plug() if outlet == 2 else road.station.plug_in(1, 11_000)

@@ -23,6 +23,7 @@ from ledger_core import (
 )
 from ledger_core.proofs.log_proofs import LogProof
 from ledger_core.proofs.tiles import parse_entry_bundle
+from tangleway.kiosk.web.link_pages import parse_limit
 from tangleway.negotiation import (
     DialogueState,
     Role,
@@ -288,6 +289,11 @@ def _words() -> list[Target]:
             name="amount",
             read=lambda data: parse_amount(_text(data)),
             samples=(b"1.25", b"0.000001"),
+        ),
+        Target(
+            name="daily limit",
+            read=lambda data: parse_limit(_text(data), Currency("EUR")),
+            samples=(b"20", b"12,50"),
         ),
         Target(
             name="amount in euros",
