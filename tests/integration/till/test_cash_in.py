@@ -38,7 +38,11 @@ async def test_cash_in_returns_all_e_cash_to_the_cars_account(
                 capsys.readouterr()
                 verb = ["wallet", "cash-in", "--config", str(car), "--json"]
                 assert await asyncio.to_thread(run_command, verb) == 0
-                assert json.loads(capsys.readouterr().out) == {"balance": 10 * TOKEN}
+                assert json.loads(capsys.readouterr().out) == {
+                    "balance": 10 * TOKEN,
+                    "held": 0,
+                    "held_until_us": None,
+                }
             finally:
                 running.send_signal(signal.SIGTERM)
                 await asyncio.to_thread(running.communicate, PATIENCE_S)
