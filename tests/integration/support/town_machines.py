@@ -22,7 +22,7 @@ from tangleway.settings.editing import change_settings
 from tests.support.processes import forked_process
 from tests.support.processes.forked_process import COMMAND
 from tests.support.processes.postgres_server import AS_NOBODY
-from tests.support.processes.servers import KEPT_PORTS, free_port
+from tests.support.processes.servers import free_port, keep_ports
 
 PORTS = 9
 """The number of ports in a row that a machine uses."""
@@ -40,7 +40,7 @@ def machine_ports():
                 probe = probes.enter_context(socket.socket())
                 probe.bind(("127.0.0.1", neighbour))
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            KEPT_PORTS.push(probes.pop_all())
+            keep_ports(probes.pop_all())
             return port
 
 

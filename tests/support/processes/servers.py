@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import socket
+from collections import deque
 from collections.abc import AsyncIterator, Iterator
 from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass
@@ -22,13 +23,23 @@ from tests.support.processes.forked_process import template
 NETWORK = "test"
 """Name of the network of `live_node`."""
 
-KEPT_PORTS = ExitStack()
-"""Keeps the ports of this process's tests from those that run beside it, until it ends."""
+KEPT_MAX = 300
+"""Each kept port takes a file descriptor, and `select` cannot use those above 1,023."""
+
+_kept: deque[ExitStack] = deque()
+
+
+def keep_ports(bound: ExitStack) -> None:
+    """Keep the latest ports of this process's tests from those that run beside it."""
+    _kept.append(bound)
+    if len(_kept) > KEPT_MAX:
+        _kept.popleft().close()
 
 
 def free_port() -> int:
     """Return a port at which nothing listens now, and which nobody else chooses meanwhile."""
-    [port] = choose_ports(0, kept_until=KEPT_PORTS)
+    [port] = choose_ports(0, kept_until=(bound := ExitStack()))
+    keep_ports(bound)
     return port
 
 
@@ -125,7 +136,7 @@ def four_ports():
                 probe = probes.enter_context(socket.socket())
                 probe.bind(("127.0.0.1", neighbour))
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            KEPT_PORTS.push(probes.pop_all())
+            keep_ports(probes.pop_all())
             return port
 
 
