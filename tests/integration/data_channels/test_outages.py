@@ -1,9 +1,11 @@
 """Readings pass through restarts of real processes, and between this version and the last."""
 
 import asyncio
+import json
 import os
 import re
 import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -36,10 +38,13 @@ async def test_1000_readings_survive_all_restarts_and_a_revoked_reader_gets_no_l
     reading = ("--keep", "city.jsonl", "--key-file", "city.key")
     readings = [str(number) for number in range(1_000)]
 
+    async def saved(name, count):
+        file = bench.folder / name
+        await until(lambda: len(re.findall(rb'"AA[\w+/=]{36,46}"', file.read_bytes())) >= count)
+
     async def publish(first, end):
         publisher.say(*readings[first:end])
-        file = bench.folder / "air.jsonl"
-        await until(lambda: len(re.findall(rb'"AA[\w+/=]{36,46}"', file.read_bytes())) >= end)
+        await saved("air.jsonl", end)
 
     publisher, reader = await bench.publisher(*keeping), await bench.reader(*reading)
     await publish(0, 100)
@@ -54,6 +59,7 @@ async def test_1000_readings_survive_all_restarts_and_a_revoked_reader_gets_no_l
     await reader.prints(499)
     assert reader.lines == readings[:500]
 
+    await saved("city.jsonl", 500)  # A reader saves a slice after it has printed it.
     await reader.stop(signal.SIGKILL)
     list_readers(bench, city=city)
     publisher.say(*readings[500:800])
@@ -75,6 +81,28 @@ async def test_1000_readings_survive_all_restarts_and_a_revoked_reader_gets_no_l
     assert stranger.messages == [reading.encode() for reading in readings]
     assert (reader.lines, "did not arrive" in reader.err) == (readings[500:], False)
     assert revoked.lines == bench.proved("former.jsonl")[0] == readings[:500]
+
+
+async def test_reader_killed_while_it_prints_loses_nothing_and_repeats_only_that_slice(bench):
+    publisher = await bench.publisher("--keep", "air.jsonl")
+    reader = await bench.reader("--keep", "city.jsonl", "--json", stdout=subprocess.PIPE)
+    publisher.say("saved")
+    await until(lambda: bench.slices("city.jsonl") == 1, "the first slice")
+    readings = [f"{number:05000}" for number in range(40)]  # More than a pipe holds.
+    publisher.say(*readings)
+    before = [await asyncio.to_thread(reader.process.stdout.readline) for _ in range(2)]
+    await reader.stop(signal.SIGKILL)
+    before += [line for line in reader.process.stdout if line.endswith(b"\n")]
+
+    reader = await bench.reader("--keep", "city.jsonl", "--json")
+    await until(lambda: readings[-1] in "".join(reader.lines), "the last reading")
+    assert await reader.stop() == 0
+
+    before, after = ([json.loads(line) for line in lines] for lines in (before, reader.lines))
+    repeated = [message for message in after if message in before]
+    assert {message["slice"] for message in repeated} <= {before[-1]["slice"]}
+    texts = [message["text"] for message in before + after[len(repeated) :]]
+    assert texts == bench.proved("city.jsonl")[0] == ["saved", *readings]
 
 
 async def test_reader_reports_what_a_publisher_without_history_has_sent_during_its_outage(bench):
