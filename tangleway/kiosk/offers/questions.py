@@ -10,7 +10,6 @@ have turns of their own: in a mere lane, they would wait for the slow answers to
 
 import asyncio
 import math
-from collections import deque
 from collections.abc import Callable, Coroutine, Hashable
 from typing import Any, Generic, TypeVar
 
@@ -34,25 +33,6 @@ NO_CLIENT = ""
 
 _QuestionT = TypeVar("_QuestionT", bound=Hashable)
 _AnswerT = TypeVar("_AnswerT")
-
-
-class RateLimit:
-    """A limit on the number of events in a sliding time window."""
-
-    def __init__(self, most: int, *, per_us: int) -> None:
-        self._most = most
-        self._per_us = per_us
-        self._events_us = deque[int]()
-
-    def admit(self, now_us: int) -> bool:
-        """Return whether the limit allows an event, and count it if so."""
-        while self._events_us and abs(now_us - self._events_us[0]) >= self._per_us:
-            self._events_us.popleft()
-
-        is_allowed = len(self._events_us) < self._most
-        if is_allowed:
-            self._events_us.append(now_us)
-        return is_allowed
 
 
 class SharedAnswers(Generic[_QuestionT, _AnswerT]):

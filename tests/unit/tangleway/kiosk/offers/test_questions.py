@@ -7,8 +7,9 @@ from aiohttp.test_utils import make_mocked_request
 from multidict import CIMultiDict
 
 from charger_agent.agent import ChargerAgent
+from tangleway.basics.rate_limit import RateLimit
 from tangleway.buying import OfferRefusedError
-from tangleway.kiosk.offers.questions import RateLimit, SharedAnswers
+from tangleway.kiosk.offers.questions import SharedAnswers
 from tangleway.kiosk.web.server import client_of
 from tangleway.runtime.clock import ManualClock
 from tests.support.kiosk.town_kiosk import town_kiosk
