@@ -25,8 +25,8 @@ SLICES_MAX = 1_024
 maximum."""
 
 WAITING_MAX = 7 * 24 * 60 * 60
-"""Maximum number of segments that wait for an offline node: as many as a channel creates in a
-week."""
+"""Maximum number of segments that wait for an offline node: those of a week, at one each
+second."""
 
 VALID_FOR_S = 60
 """How long a record is valid. This is short, so that a record without an answer can soon be

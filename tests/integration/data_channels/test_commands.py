@@ -100,6 +100,20 @@ async def test_mistake_in_the_readers_file_is_reported_without_a_message_being_p
     await reader.prints("meanwhile")
 
 
+async def test_proof_has_only_its_own_key_or_names_the_messages_that_share_it(bench):
+    publisher = await bench.publisher("--keep", "air.jsonl")
+    publisher.say(*range(500))
+    assert await publisher.stop() == 0
+    numbers = [line.split()[2] for line in bench.verify("air.jsonl", "--show").stdout.splitlines()]
+
+    alone = bench.verify("air.jsonl", "--only", numbers[119], "--out", bench.folder / "one.jsonl")
+    assert len(json.loads((bench.folder / "one.jsonl").read_text())["messages"]) == 1
+    assert "also belongs" not in alone.stderr
+    later = next(number for number in numbers if number.endswith(".1"))
+    shared = bench.verify("air.jsonl", "--only", later, "--out", bench.folder / "two.jsonl")
+    assert "its key also belongs to" in shared.stderr
+
+
 async def test_second_command_cannot_write_the_same_file(bench):
     await bench.publisher("--keep", "air.jsonl")
     reader = bench.start("subscribe", bench.channel, "--mqtt", bench.url, "--keep", "air.jsonl")
@@ -138,7 +152,7 @@ async def test_excerpt_has_the_receipt_that_a_killed_publisher_fetches_after_its
         publisher = await bench.publisher("--keep", "air.jsonl", *ledger)
         bench.channel = publisher.err.split()[-1]
         publisher.say("secret", "41")
-        await until(lambda: bench.slices("air.jsonl"), "the slice")
+        await until(lambda: bench.slices("air.jsonl") == 2, "both slices")
         await publisher.stop(signal.SIGKILL)
         early = bench.verify("air.jsonl", "--policy", policy)
         assert (early.returncode, "valid" in early.stdout) == (6, False)

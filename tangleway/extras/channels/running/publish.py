@@ -1,11 +1,13 @@
 """Runs `data publish`: publishes a source until it ends, or until a signal arrives."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 
 from ledger_core import KeyPair
+from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.basics.rate_limit import RateLimit
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.publisher import Publisher
 from tangleway.extras.channels.publishing import (
@@ -17,7 +19,7 @@ from tangleway.extras.channels.publishing import (
 from tangleway.extras.channels.readers import ReaderFile
 from tangleway.extras.channels.running.connections import connect_to_broker
 from tangleway.extras.channels.running.terminal import CommandStop, print_notice
-from tangleway.extras.channels.sources import messages_from
+from tangleway.extras.channels.sources import AT_ONCE, SourceMessage, messages_from
 from tangleway.node import LedgerClient
 from tangleway.operations.networks.addresses import NodeAddress
 from tangleway.runtime import SystemClock, run_until_first_done
@@ -38,6 +40,14 @@ DRAIN_S = 2.0
 
 READERS_CHECK_S = 0.5
 """Interval for checking whether the file of readers has changed. [s]"""
+
+OWN_SLICES_PER_MINUTE = 120
+"""How many messages get a slice of their own, whose key tells nothing about other messages. The
+rest share slices, because each one costs signatures and writes to the disk."""
+
+SLICES_AT_ONCE = AT_ONCE // 4
+"""Number of such slices after which the source pauses: key, message, annex and note each take a
+place in the broker's queue."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -128,7 +138,9 @@ class _Feed:
         )
         try:
             await run_until_first_done(
-                publish_each(messages, self._publish, left_out=_report_skipped),
+                publish_each(
+                    self._in_own_slices(messages), self._publish, left_out=_report_skipped
+                ),
                 self._watch_readers(),
                 self._until_drained(),
             )
@@ -154,6 +166,21 @@ class _Feed:
         self._has_published = True
         self._apply_readers()
         self._publisher.publish(content, topic)
+
+    async def _in_own_slices(
+        self, messages: AsyncIterator[SourceMessage]
+    ) -> AsyncIterator[SourceMessage]:
+        """Yield the messages, and end a slice after each one, as far as the limit allows."""
+        clock = SystemClock()
+        own_slices = RateLimit(OWN_SLICES_PER_MINUTE, per_us=S_PER_MINUTE * US_PER_S)
+        count = 0
+        async for message in messages:
+            yield message
+            if own_slices.admit(clock.now_us()):
+                self._publisher.end_slice()
+                count += 1
+                if count % SLICES_AT_ONCE == 0:
+                    await self._pause()
 
     async def _pause(self) -> None:
         """Wait until all is sent, but not for an offline broker if that would lose more."""

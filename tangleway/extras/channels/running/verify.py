@@ -10,7 +10,12 @@ from tangleway.basics.private_files import write_private
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.extras.channels.checked_slices import ChannelMessage
 from tangleway.extras.channels.errors import ChannelError
-from tangleway.extras.channels.evidence import ReceiptEvidence, encode_line, read_evidence
+from tangleway.extras.channels.evidence import (
+    ReceiptEvidence,
+    SliceEvidence,
+    encode_line,
+    read_evidence,
+)
 from tangleway.extras.channels.frames import Channel
 from tangleway.extras.channels.gaps import absence_text, messages_text, time_text
 from tangleway.extras.channels.running.terminal import message_facts, print_notice
@@ -51,6 +56,11 @@ def write_excerpt(file: Path, channel: Channel, *, only: Sequence[str], out: Pat
     has_receipt = any(isinstance(item, ReceiptEvidence) for item in items)
     receipt = "with the ledger's receipt" if has_receipt else "without a receipt of the ledger"
     print_notice(f"wrote {messages_text(len(set(chosen)))} to {out}, {receipt}")
+    if others := sum(it.messages.count(None) for it in items if isinstance(it, SliceEvidence)):
+        print_notice(
+            f"its key also belongs to {messages_text(others)} of the same second: share it only"
+            " with somebody who may know their topics, and guess their text"
+        )
 
 
 def run_verifier(file: Path, channel: Channel, options: VerifyOptions) -> int:
