@@ -7,10 +7,36 @@ from typer import Option
 
 from ledger_core import InputError
 from tangleway.alerts.alert import check_notify
+from tangleway.settings import read_password
+
+FILE_PREFIX = "file:"
+
+
+def _read_address(given: str) -> str:
+    """Return an address, or that in `file:PATH`, which other users cannot see among processes."""
+    if not given.startswith(FILE_PREFIX):
+        return given
+    path = given.removeprefix(FILE_PREFIX)
+    if not (address := read_password(path)):
+        raise InputError(f"{path} is empty: write the address into it")
+    return address
+
 
 Notify = Annotated[
     str,
-    Option(metavar="URL", help="Send lasting alerts to ntfy, a chat, or an address of Apprise."),
+    Option(
+        metavar="URL",
+        callback=_read_address,
+        help="Send lasting alerts to ntfy, a chat, or an address of Apprise; or file:PATH with it.",
+    ),
+]
+Heartbeat = Annotated[
+    str,
+    Option(
+        metavar="URL",
+        callback=_read_address,
+        help="Fetch this address every minute while the network is open; or file:PATH with it.",
+    ),
 ]
 NotifyAfter = Annotated[
     float,

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Annotated
 
 import typer
-from typer import Argument, Option
+from typer import Argument
 
 from ledger_core import InputError, UnavailableError
 from tangleway.alerts.alert import NOTIFY_AFTER_S
@@ -17,6 +17,7 @@ from tangleway.basics.heartbeat import check_heartbeat
 from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.basics.whole_files import write_whole
 from tangleway.cli.arguments.alert_options import (
+    Heartbeat,
     Notify,
     NotifyAfter,
     Prometheus,
@@ -65,10 +66,7 @@ def run(
     broker: OwnBroker = None,
     notify: Notify = "",
     notify_after: NotifyAfter = NOTIFY_AFTER_S,
-    heartbeat: Annotated[
-        str,
-        Option(metavar="URL", help="Fetch this address every minute while the network is open."),
-    ] = "",
+    heartbeat: Heartbeat = "",
     prometheus: Prometheus = "",
     accept_copy: AcceptNodeCopy = False,
 ) -> int:

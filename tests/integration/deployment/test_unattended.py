@@ -190,7 +190,8 @@ def test_network_sends_heartbeats_while_its_node_serves_and_reports_its_backups(
     assert not run_here(
         "ledger", "new", "street", "--folder", street, "--port", two_ports()
     ).returncode
-    process = start_hurried(["ledger", "run", street, "--heartbeat", service.url], log)
+    (address := street.with_name("heartbeat.txt")).write_text(f"{service.url}\r\n", "utf-8-sig")
+    process = start_hurried(["ledger", "run", street, "--heartbeat", f"file:{address}"], log)
     try:
         until_beating(service)
         with frozen(node_in(log.read_text())):
