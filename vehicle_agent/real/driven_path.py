@@ -22,6 +22,9 @@ SURE_LEG_M = 1_000.0
 GAP_MAX_S = 300.0
 GAP_MAX_M = 10_000.0
 
+SLOW_LEG_S = 20.0
+"""A leg that takes longer is a gap, in which the road may bend unseen. [s]"""
+
 NEAR_M = 400.0
 """With reports every 15 s, one of them is so near to a gantry, even at 190 km/h. [m]"""
 
@@ -77,6 +80,8 @@ class PathLeg(NamedTuple):
         aside_m = first_aside_m + (last_aside_m - first_aside_m) * share
         if abs(aside_m + self._bend_m(share, direction)) > ASIDE_M:
             return None
+        if self.time_s > SLOW_LEG_S and self._doubt_m(share, direction) > ASIDE_M:
+            return None
         driven_s = min(self.time_s, self.length_m / SLOWEST_M_S)
         return self.end.at_us - int((1 - share) * driven_s * US_PER_S)
 
@@ -103,6 +108,11 @@ class PathLeg(NamedTuple):
         """
         first, last = (_turn_radians(direction, fix.heading) for fix in self)
         return self.length_m * share * (1 - share) * ((1 - share) * first - share * last)
+
+    def _doubt_m(self, share: float, direction: float) -> float:
+        """Return how wrong `_bend_m` may be: only on an even bend do both turns cancel out."""
+        uneven = sum(_turn_radians(direction, fix.heading) for fix in self)
+        return self.length_m * share * (1 - share) * abs(uneven)
 
 
 class DrivenPath:

@@ -7,7 +7,7 @@ from ledger_core.units import US_PER_S
 from tangleway.runtime import Advert, Runtime
 from vehicle_agent.drivers import CarSignals
 from vehicle_agent.real.crossings import GantryCrossings
-from vehicle_agent.real.driven_path import DrivenPath, Fix, PathLeg
+from vehicle_agent.real.driven_path import SLOW_LEG_S, DrivenPath, Fix, PathLeg
 from vehicle_agent.real.listed_sellers import ListedSellers
 from vehicle_agent.real.owner_lines import OwnerLines
 from vehicle_agent.real.saved_tolls import SavedTollAdverts
@@ -18,9 +18,8 @@ ADVERTS_INTERVAL_S = 10.0
 NEEDED_INTERVAL_S = 15
 """How often a source must report a position, so that the car notices all gantries."""
 
-# A source is too slow after so many legs in a row that each took longer; one may be a tunnel.
-SLOW_LEG_S = 20.0
 SLOW_LEGS = 3
+"""A source is too slow after so many slow legs in a row; one may be a tunnel."""
 
 # A second crossing within so many legs and so soon is a position that has jumped back.
 JUMP_LEGS = 4

@@ -36,6 +36,8 @@ PATHS = {
     "at a slant": ([(0, -100, -60), (16, 300, 180)], [4]),
     "at a slant beside it": ([(0, -300, -30), (16, 100, 90)], []),
     "before a sharp turn": ([(0, -200, 0, 90), (16, 200, 0, 180)], [8]),
+    "through a tunnel with an even bend": ([(0, -600, -100, 71), (40, 600, -100, 109)], [20]),
+    "a gap at a bend, with one heading": ([(0, -600, -60, 75), (40, 600, -60, 90)], []),
     "after a silent night": ([(0, -100, 0), (30_000, 100, 0)], [29_980]),
 }
 
