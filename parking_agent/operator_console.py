@@ -55,6 +55,7 @@ from parking_agent.operator_commands import (
 )
 from parking_agent.parking_by_hand import ParkingByHand as ParkingByHand
 from tangleway.alerts.faults import Faults
+from tangleway.basics.plate_text import hide_plate
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import (
     Clock,
@@ -249,7 +250,9 @@ class OperatorConsole:
         """Return a command for a car as it may be saved; see `ParkingByHand.without_plate`."""
         if not isinstance(self._site, ParkingByHand):
             return order
-        return msgspec.structs.replace(order, who=self._site.without_plate(order.who))
+        who = self._site.without_plate(order.who)
+        reason = order.reason if who == order.who else hide_plate(order.reason, order.who)
+        return msgspec.structs.replace(order, who=who, reason=reason)
 
     async def _answer_command(self, order: OperatorCommand) -> Reply:
         """Carry out a command, and return its result or the error."""

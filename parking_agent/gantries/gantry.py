@@ -16,7 +16,7 @@ from ledger_core import InputError, RefusedError, UnavailableError
 from ledger_core.units import US_PER_S
 from parking_agent.drivers import GateDriver, SensorSetup, load_camera
 from parking_agent.gantries.past_prices import PastPrices
-from parking_agent.gantries.plate_matching import PlateMatching
+from parking_agent.gantries.plate_matching import PlateMatching, expire_plates
 from parking_agent.gantries.sold_crossings import SoldCrossings
 from parking_agent.gantries.unpaid_crossings import (
     KEPT_US,
@@ -66,6 +66,7 @@ class GantrySeller(TollGateSeller):
         self._past_prices = PastPrices(settings.pricing)
         self._paying: dict[bytes, PaidCrossing | PhonePayment] = {}
         """The crossings whose payments are on their way to the ledger, by dialogue."""
+        self._unpaid = UnpaidCrossings.beside(Path(settings.journal), gantry=settings.name)
         self._matching: PlateMatching | None = None
         self._reading: asyncio.Task[None] | None = None
         if (camera := settings.gate.camera) is not None:
@@ -78,7 +79,7 @@ class GantrySeller(TollGateSeller):
             )
             self._matching = PlateMatching(
                 load_camera(camera.driver)(setup),
-                UnpaidCrossings.beside(Path(settings.journal), gantry=settings.name),
+                self._unpaid,
                 clock=ports.clock,
                 is_free=self._is_free_for_all,
             )
@@ -186,6 +187,8 @@ class GantrySeller(TollGateSeller):
         if self._matching:
             await self._matching.camera.open()
             self._reading = asyncio.create_task(self._matching.run())
+        else:
+            self._reading = asyncio.create_task(expire_plates(self._unpaid, self._clock))
 
     async def close(self) -> None:
         """Save the last plates, and disconnect from the camera."""
@@ -194,6 +197,8 @@ class GantrySeller(TollGateSeller):
             await self._matching.save()
             await end_tasks(self._reading)
             await self._matching.camera.close()
+        elif self._reading:
+            await end_tasks(self._reading)
 
     async def _open_once(self) -> None:
         """Do nothing: there is no barrier."""

@@ -6,6 +6,7 @@ Either may come first. A plate waits for its payment on disk, and a payment for 
 import asyncio
 from collections import deque
 from collections.abc import Callable, Collection
+from contextlib import suppress
 
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_S
@@ -41,6 +42,14 @@ WAITING_MAX = 10_000
 
 PLATE_LENGTH_MAX = 32
 """Length to which a camera's text is cut, with its spaces and dashes. [characters]"""
+
+
+async def expire_plates(unpaid: UnpaidCrossings, clock: Clock) -> None:
+    """Delete old plates until cancelled, for a gantry whose camera has been removed."""
+    while unpaid.file.exists():
+        with suppress(UnavailableError):
+            await asyncio.to_thread(unpaid.update, (), (), now_us=clock.now_us())
+        await clock.sleep(EXPIRY_INTERVAL_US / US_PER_S)
 
 
 class PlateMatching:

@@ -1,5 +1,6 @@
 """The text of a number plate, as cars and cameras compare it."""
 
+import re
 from hashlib import sha256
 from zlib import crc32
 
@@ -22,6 +23,9 @@ plate, and would resemble too many others."""
 
 PLATE_HASH_SIZE = 16
 
+HIDDEN = "***"
+"""Stands for a plate in a text. No plate is shorter, so a text keeps within its limit."""
+
 
 def plate_letters(text: str) -> str:
     """Return a plate's letters and digits; empty if the text cannot be a plate."""
@@ -41,6 +45,17 @@ def spellings(text: str) -> set[str]:
     """Return the ways in which a car's owner may have typed the plate that a camera has read."""
     latin = in_latin(text)
     return {text, latin, *(latin.translate(table) for table in _FROM_LATIN)}
+
+
+def hide_plate(text: str, plate: str) -> str:
+    """Return a text in which a plate is replaced, in any case and with any spaces or dashes."""
+    if not (letters := plate_letters(in_latin(plate))):
+        return text
+    # One character for each of the text's, so that positions stay the same.
+    folded = "".join(in_latin(each).translate(LOOKALIKES)[0] for each in text)
+    for found in reversed([*re.finditer(r"[\W_]*".join(letters), folded)]):
+        text = text[: found.start()] + HIDDEN + text[found.end() :]
+    return text
 
 
 def plate_checksum(text: str) -> int:

@@ -21,6 +21,7 @@ from ledger_core.units import US_PER_S
 from parking_agent.gate_view import PASSES, UNCOLLECTED, UNMATCHED, card_text
 from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, LIST_VERBS, Reply
 from tangleway.alerts.alert import quoted_alerts
+from tangleway.basics.plate_text import hide_plate
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import SESSION_DIGITS_MIN, Json
 from tangleway.cli.gate_orders import (
@@ -272,7 +273,7 @@ def _clear_crossing(plate: str, config: Path, order: dict[str, str], *, at: str,
     from tangleway.cli.terminal.unpaid_crossings import find_crossing
 
     gantry, crossing = find_crossing(config, plate, at=at)
-    order |= {"who": crossing, "reason": reason_or_ask(order["reason"])}
+    order |= {"who": crossing, "reason": hide_plate(reason_or_ask(order["reason"]), plate)}
     return send_and_print([gantry], order, json=json)
 
 

@@ -266,3 +266,17 @@ async def test_a_late_toll_has_the_price_and_time_of_its_crossing_after_a_price_
         CarPurchase.of(purchase, car="anna", currency=Currency()).time.timestamp(),
     ] == pytest.approx([crossed_s] * 3, abs=5, rel=0)
     assert (await car.agent.toll("ring")).paid == 4
+
+
+@trip
+async def test_unpaid_plates_still_expire_after_the_camera_is_removed(road):
+    gantry = await TollSeller.gantry(road, at_m=GANTRY_M)
+    GantryCamera.passing.append(STRANGER)
+    await wait(1)
+    await gantry.stop()
+    file = road.folder / "ring.plates"
+    with patch("parking_agent.gantries.unpaid_crossings.KEPT_US", 30 * MINUTE * 10**6):
+        await TollSeller.gantry(road, at_m=GANTRY_M, has_camera=False)
+        assert STRANGER.encode() in file.read_bytes()
+        await wait(61 * MINUTE)
+    assert STRANGER.encode() not in file.read_bytes()

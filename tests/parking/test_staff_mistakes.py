@@ -3,11 +3,13 @@
 import pytest
 
 from parking_agent.car_parks.departures import SAID_LEFT_KEPT_S
-from parking_agent.operator_commands import Verb
+from parking_agent.operator_commands import OperatorCommand, Verb
+from parking_agent.operator_console import OperatorConsole
 from parking_agent.parking_by_hand import ParkingByHand
 from parking_agent.passes.barrier import DRIVE_OFF_S
 from parking_agent.passes.lane import NEXT_DRIVER_S
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, CarDetails, Needs
+from tangleway.runtime import MemoryJournal
 from tests.parking.real_cars import DRIVE_S, EXITS, INSIDE, Car, debtor, fee, unknown_exit
 
 ANNA, BEN = "KA-NN 100", "HH-XY 4711"
@@ -287,6 +289,19 @@ async def test_staff_find_a_car_by_its_typed_plate(start):
     found = [staff(park).sessions_with_plate(each) for each in ("kann1oo", "KA-NN 10", "X 1", "")]
 
     assert found == [[car.stay.hex()], [car.stay.hex()], [], []]
+
+
+async def test_plate_that_names_a_car_is_not_saved_in_the_reason(start):
+    park, journal = await start("cameras"), MemoryJournal()
+    await park.enter(ANNA)
+    log = park.backend._site.log
+    console = OperatorConsole(staff(park), name="lot", clock=park.clock, journal=journal, log=log)
+
+    order = OperatorCommand(verb=Verb.LEFT, who=ANNA, by="eva", reason=f"{ANNA} was towed")
+    await console.carry_out(order, user=0)
+
+    saved = b"".join((await journal.notes("")).values())
+    assert (b"*** was towed" in saved, ANNA.encode() in saved) == (True, False)
 
 
 @pytest.mark.parametrize("gets_in", [False, True])

@@ -89,9 +89,10 @@ def test_toll_paid_by_phone_settles_a_gantrys_crossing_and_staff_clear_the_rest(
 
         owner.do(f"gate refund {session} --reason typo")
         assert "no unpaid crossing" in owner.attempt(f"gate settle {PLATE} --reason x").stderr
-        assert "1 crossing is waived" in owner.do(f"gate waive {OTHER} --reason ambulance")
+        waived = owner.do(f"gate waive {OTHER} --reason 'ambulance {OTHER.lower()}'")
+        assert "1 crossing is waived" in waived
         assert owner.do("gate unpaid").strip() == "there are no unpaid crossings"
-        assert "waive (ambulance)" in owner.do("gate show")
+        assert "waive (ambulance ***)" in owner.do("gate show")
 
     kept = b"".join(file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()).upper()
     assert not re.search(rb"TEST ?1234|NOBODY ?1|F-RE2024", kept)
