@@ -25,12 +25,17 @@ from parking_agent.gates.toll_passes import (
 )
 from parking_agent.passes.barrier import DetectedVehicle, PassBarrier
 from parking_agent.passes.lane import NEXT_DRIVER_S, OPENINGS_MAX, PassLane
+from parking_agent.plates import Plate
 from tangleway.negotiation import Cause, Refusal
 from tangleway.runtime import DevicePorts, DriverError, Journal, SqlJournal
 
 MOVE_UP_S = 10.0
 """How long the next car of a queue may need to reach the sensor. A lane that is empty for longer
 has no queue. [real s]"""
+
+PLATES_MAX = 2
+"""For how many different plates a pass opens. While a slow car waits, the camera may read the car
+behind it. A third plate shows that a queue without gaps is moving on one toll."""
 
 STAYS_SHUT = Refusal(
     "the gate has opened several times for this toll: call the staff", Cause.DEVICE_FAULT
@@ -125,12 +130,15 @@ class TollLane(PassLane[TollPass]):
             return NOT_FIRST if toll.is_open_for_other_plate else STAYS_SHUT
         if is_lane_empty and toll.openings and not self._barrier.is_open:
             return LANE_IS_EMPTY
-        is_in_queue = toll.stage is PassStage.DOUBTFUL
-        return NOT_FIRST if is_in_queue and not self.may_tap(toll) else None
+        is_in_queue = toll.stage is PassStage.DOUBTFUL or not toll.was_lent
+        awaits_own_plate = bool(toll.plate_mark) and is_in_queue
+        return NOT_FIRST if awaits_own_plate and not self.may_tap(toll) else None
 
     def may_tap(self, toll: TollPass) -> bool:
         """Return whether a pass is good for the vehicle at the gate, if its holder taps."""
-        return not toll.was_lent or self._is_recognised(toll)
+        sightings = self._barrier.cameras.sightings()
+        is_spent = toll.was_lent or any(_is_one_too_many(toll, each) for each in sightings)
+        return not is_spent or self._is_recognised(toll)
 
     def _is_recognised(self, toll: TollPass) -> bool:
         return any(toll.plate_mark in each.marks for each in self._barrier.cameras.sightings())
@@ -217,6 +225,8 @@ class TollLane(PassLane[TollPass]):
         """Return whether a pass opens the gate for a vehicle that has no pass for its plate."""
         if not sighting.has_camera:
             return True
+        if _is_one_too_many(toll, sighting):
+            return False
         waited_s = (self._now_us() - sighting.since_us) / US_PER_S
         if toll.plate_mark:
             return waited_s >= NEXT_DRIVER_S and (toll.is_tapped or not _is_read(sighting))
@@ -267,6 +277,11 @@ class TollLane(PassLane[TollPass]):
         is_known = _is_read(sighting) or sighting.served is not None
         is_other = bool(toll.plate_mark) and toll.plate_mark not in sighting.marks
         toll.is_open_for_other_plate = sighting.has_camera and is_known and is_other
+        if plate := _new_plate(toll, sighting):
+            toll.opened_for += (plate,)
+            if len(toll.opened_for) > 1:
+                dialogue = toll.session.hex()[:8]
+                self._log.warning("a toll has opened for a second plate", dialogue=dialogue)
         self._tapped_last = toll if toll.is_tapped else None
         for each in self._valid:
             each.is_tapped = False
@@ -362,3 +377,13 @@ class TollLane(PassLane[TollPass]):
 
 def _is_read(sighting: Sighting) -> bool:
     return sighting.plate is not None and not sighting.is_passing
+
+
+def _new_plate(toll: TollPass, sighting: Sighting) -> Plate | None:
+    """Return a vehicle's plate, unless it is unread, or a pass has opened for it before."""
+    is_known = any(each.resembles(read) for each in toll.opened_for for read in sighting.plates)
+    return sighting.plate if _is_read(sighting) and not is_known else None
+
+
+def _is_one_too_many(toll: TollPass, sighting: Sighting) -> bool:
+    return len(toll.opened_for) >= PLATES_MAX and _new_plate(toll, sighting) is not None

@@ -9,6 +9,7 @@ from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from parking_agent.plates import Plate
 
 VALID_US = 15 * S_PER_MINUTE * US_PER_S
 """How long a paid toll opens the gate: as long as a paid exit does by default. [µs]"""
@@ -53,6 +54,8 @@ class TollPass:
     """Whether its holder claims to be the vehicle that is at the gate now. This is not saved."""
     is_open_for_other_plate: bool = False
     """Whether a camera doubts the vehicle of its latest opening. This is not saved."""
+    opened_for: tuple[Plate, ...] = ()
+    """The different plates that a camera has read at its openings. This is not saved."""
 
     @property
     def until_us(self) -> int:

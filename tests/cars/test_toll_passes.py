@@ -191,6 +191,37 @@ async def test_car_that_takes_a_strangers_plate_for_its_own_misread_one_pays_onc
     assert (anna.at_m > AT_M["bridge"], anna.spent) == (True, TOLL)
 
 
+@trip
+@pytest.mark.parametrize("types_plate", [True, False])
+async def test_taps_in_a_queue_without_gaps_open_for_no_third_plate(road, types_plate):
+    (visitor,) = await visitors_at_gate(road)
+    visitor.come()
+    await visitor.pay(types_plate=types_plate)
+    for plate in (STRANGER, "HH-XY 12", "K-CR 963"):
+        await wait(3)
+        visitor.lane.show(plate)
+        await wait(25)
+        await visitor.tap()
+    await wait(3)
+    assert visitor.lane.openings == 2
+
+
+@trip
+async def test_driver_who_taps_behind_two_strangers_without_gaps_passes_on_one_toll(road):
+    (visitor,) = await visitors_at_gate(road)
+    await visitor.pay()
+    for plate in (STRANGER, "HH-XY 12"):
+        visitor.lane.show(plate)
+        await wait(25)
+        assert await visitor.tap()
+        await wait(10)
+    visitor.come()
+    await wait(3)
+    await visitor.tap()
+    assert await visitor.passes(within_s=15)
+    assert await visitor.spent() == TOLL
+
+
 @asynccontextmanager
 async def gate_with_file(road, *, has_camera=False):
     """Run the gate with a journal on disk, and yield its runtime and its seller."""
