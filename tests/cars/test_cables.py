@@ -85,6 +85,61 @@ async def test_car_falsely_reported_as_plugged_in_pays_short_trial_charges_at_on
     assert sorted(0 < road.outlet(each).energy_wh < TRIED_WH for each in (1, 2, 3)) == [0, 1, 1]
 
 
+async def without_charging_signal(road, percent_of):
+    """Return a car at outlet 1 whose source reports `percent_of` that outlet's energy, or not."""
+
+    async def report_battery():
+        while True:
+            if anna.agent and (percent := percent_of(road.outlet(1).energy_wh)) is not None:
+                anna.agent.report(charge_percent=percent)
+            await wait(30)
+
+    await road.site(outlets=1)
+    anna = await road.car()
+    anna.silent.add("charging")
+    await anna.restart()
+    anna.at_m = AT_M["mill"]
+    road.beside(report_battery())
+    await wait(2)
+    anna.plug(1)
+    return anna
+
+
+@pytest.mark.heavy
+@trip
+async def test_car_without_a_charging_signal_leaves_a_cable_that_does_not_fill_its_battery(road):
+    anna = await without_charging_signal(road, lambda _: 40)
+    await wait(20 * MINUTE)
+    await anna.restart()
+    await wait(25 * MINUTE)
+    assert 5_000 < road.outlet(1).energy_wh < 6_000
+    assert any("has not reached the car's battery" in line for line in anna.lines)
+
+
+@pytest.mark.heavy
+@trip
+@pytest.mark.parametrize(
+    "percent_of",
+    [lambda wh: 40 + max(0, wh - 4_000) // 600, lambda wh: None if wh else 40],
+    ids=["heats first", "reports once"],
+)
+async def test_car_without_a_charging_signal_keeps_its_own_cable(road, percent_of):
+    anna = await without_charging_signal(road, percent_of)
+    await wait(35 * MINUTE)
+    assert anna.is_charging()
+
+
+@pytest.mark.heavy
+@trip
+async def test_car_whose_source_has_repeated_an_old_state_of_charge_returns_to_its_cable(road):
+    percents = [40]
+    anna = await without_charging_signal(road, lambda _: percents[-1])
+    await wait(35 * MINUTE)
+    assert not anna.is_charging()
+    percents.append(48)
+    await anna.until(anna.is_charging, within_s=11 * MINUTE)
+
+
 @trip
 async def test_car_unsure_which_fast_charger_outlet_it_is_on_pays_nothing_and_asks_for_a_replug(
     road,

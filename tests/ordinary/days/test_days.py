@@ -87,6 +87,17 @@ def test_checker_excuses_cars_paying_each_others_charge_only_up_to_the_other_car
     assert charge.is_loss_accepted is is_accepted
 
 
+@pytest.mark.parametrize(("bought_wh", "is_accepted"), [(2_000, True), (2_100, False)])
+def test_checker_excuses_a_disowned_third_cable_only_if_the_car_has_lost_nothing(
+    bought_wh, is_accepted
+):
+    ben = replace(GOOD, plan=CarPlan(name="ben", outlet=1))
+    bill = Bill("mill", bought_wh / 2_500, 3, bought_wh, reason=DENIED)
+    anna = replace(GOOD, waits_s={}, bills=[bill])
+    charge, *_ = visits(Day(cars=[anna.plan, ben.plan]), [anna, ben])
+    assert charge.is_loss_accepted is is_accepted
+
+
 @pytest.mark.parametrize(
     ("comes", "paid", "wait_s", "faults"),
     [
@@ -149,6 +160,10 @@ def test_visitors_who_queue_or_pay_early_each_pay_one_toll(seed):
     assert [each for each in tolls if each.fault] == []
 
 
-def test_three_cars_with_swapped_cables_all_reach_their_target_charge():
-    outcomes = play(generated_day(120034, has_gaps=False, has_visitors=False))
+def test_three_cars_with_swapped_cables_reach_their_targets_and_pay_only_for_a_long_trial():
+    day = generated_day(120034, has_gaps=False, has_visitors=False)
+    outcomes = play(day)
     assert [79 <= each.percent <= 85 for each in outcomes[:3]] == [True] * 3
+    charges = [each for each in visits(day, outcomes) if each.service == "charge"]
+    assert [each.outcome for each in charges] == ["right"] * 3
+    assert [each.car for each in charges if each.lost] == ["ben"]
