@@ -122,7 +122,12 @@ def test_open_sale_keeps_its_wallbox_after_an_edit_and_its_energy_is_billed_once
     ("driver", "options", "name"),
     [
         ("goe", 'serial = "012345"', "012345"),
-        pytest.param("openevse", 'base_topic = "box"', "box", marks=pytest.mark.slow),
+        pytest.param(
+            "openevse",
+            'base_topic = "box", cars_use_all_phases = true',
+            "box",
+            marks=pytest.mark.slow,
+        ),
     ],
 )
 def test_only_the_first_outlet_sells(tmp_path, servers, driver, options, name):
