@@ -64,6 +64,10 @@ FAILURES = {
     "OpenEVSE twice": (wallboxes("openevse", *['base_topic = "box"'] * 2), "OpenEVSE box"),
     "EVerest twice": (wallboxes("everest", "", ""), "EVerest module"),
     "EVerest's limits twice": (wallboxes("everest", "", 'evse_manager = "b"'), "limits_consumer"),
+    "EVerest's connector twice": (
+        wallboxes("everest", "", 'evse_manager = "b", limits = "c"'),
+        "connector 1 of the EVerest module",
+    ),
     "unit twice": (outlets("modbus", BOX, f"{BOX}, unit = 1"), "the wallbox with unit 1"),
     "meter twice": (metered(7, 7), "the meter with unit 7"),
     "outlet's meter for the building": (

@@ -71,6 +71,18 @@ def test_swap_in_a_short_gap_without_a_try_is_billed_and_staff_can_refund_it():
     assert outcome(findings(plan, play_plan(plan))) == "accepted"
 
 
+def test_everest_with_a_slow_heartbeat_shows_another_car_after_a_site_restart():
+    first, second = Stay(1, 200, leaves_s=300), Stay(1, 330, pays=False, scans=False)
+    troubles, habits = [Trouble("site restart", 1, 270, 100)], ("slow heartbeat",)
+    plan = site("everest", first, second, troubles=troubles, for_s=90, habits=habits)
+    assert findings(plan, play_plan(plan)) == []
+
+
+def test_charge_goes_on_after_a_reboot_of_everest_with_a_slow_heartbeat():
+    troubles, habits = [Trouble("reboot", 1, 60, 30)], ("slow heartbeat",)
+    played_rightly(site("everest", Stay(1, 0), troubles=troubles, for_s=120, habits=habits))
+
+
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "own"]))
 def test_car_that_replaces_an_unserved_one_at_once_is_not_billed_if_its_driver_tries(driver):
     first = Stay(1, 0, leaves_s=60, plugs_first=True, late_s=600)

@@ -251,6 +251,7 @@ class EverestBay(MqttBay):
         super().__init__(site, plan, number)
         bay, name = self, f"evse_{number}"
         self.ends_s = []
+        beat_s = 10 if "slow heartbeat" in self.device.habits else 1
 
         class Everest(FakeEverest):
             def module(self, kind):
@@ -258,7 +259,9 @@ class EverestBay(MqttBay):
 
             async def _publish_heartbeats(self):
                 topic = f"{self.module('evse_manager_consumer')}/e2m/heartbeat"
-                await self.link.publish(topic, str(self._heartbeat))
+                number, rest = divmod(self._heartbeat, beat_s)
+                if not rest:
+                    await self.link.publish(topic, str(number))
 
             def _dataset(self):
                 return super()._dataset() | {
