@@ -79,9 +79,10 @@ class IdleFee:
             return
         if not self.power.is_idle_by_choice(visit):  # This time becomes no debt.
             visit.blocking_s = int(visit.meter.no_power_s)
-        is_due = visit.is_on and not status.is_start_delayed
-        fault = visit.meter.no_power_fault(is_enabled=status.enabled) if is_due else ""
-        if not fault:
+        is_charging = status.connection is ConnectionState.CHARGING
+        may_be_unseen = is_charging and visit.outlet.name in self.power.stations
+        fault = visit.meter.no_power_fault(is_enabled=status.enabled, may_be_unseen=may_be_unseen)
+        if not (fault and visit.is_on) or status.is_start_delayed:
             visit.obstacle = ""
             visit.blocking_s = min(visit.blocking_s, int(visit.meter.no_power_s))
             return
@@ -90,7 +91,6 @@ class IdleFee:
         is_offered = status.enabled or has_yielded
         owes_idle_fee = is_offered and visit.agreed.has_blocking_fee and self.was_served
         # When a timer ends, the station reports the charge before its meter shows it.
-        is_charging = status.connection is ConnectionState.CHARGING
         is_full_or_pausing = (
             status.is_car_resting
             or (is_charging and cause_of(visit.obstacle) is Cause.CAR_RESTS)
