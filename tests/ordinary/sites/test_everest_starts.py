@@ -8,8 +8,15 @@ import pytest
 
 from charger_agent.drivers.ocpp.connector import Connector
 from tests.ordinary.sites.cable import story_s
-from tests.ordinary.sites.plan import Stay
-from tests.ordinary.sites.scripted import EVEREST, FULL_W, pay_again, restart, site
+from tests.ordinary.sites.plan import Stay, Trouble
+from tests.ordinary.sites.scripted import (
+    EVEREST,
+    FULL_W,
+    pay_again,
+    played_rightly,
+    restart,
+    site,
+)
 from tests.ordinary.sites.stage import Stage, play, until
 from tests.support.shares import slow_after
 
@@ -49,6 +56,16 @@ def test_paid_car_plugged_in_during_a_site_restart_charges(driver):
     with plug_in_after(partial(until, 35)):
         record = play(site(driver, Stay(1, 0), troubles=restart(25), for_s=130, habits=EVEREST))
     assert record.traces[1].power_w(170) == FULL_W
+
+
+@pytest.mark.parametrize("driver", slow_after(1, DRIVERS))
+def test_start_that_was_queued_in_a_site_restart_is_kept_and_billed_from_then_on(driver):
+    """The site stops while it waits for the cable. The start's limit lasts for a minute."""
+    troubles = [Trouble("site restart", 1, 18, 200)]
+    plan = site(driver, Stay(1, 0), troubles=troubles, for_s=300, habits=EVEREST)
+    plan.sample_s = 60
+    record = played_rightly(plan)
+    assert record.unsold_wh[1] < FULL_W * 90 / 3_600
 
 
 @pytest.mark.parametrize("driver", slow_after(1, DRIVERS))
