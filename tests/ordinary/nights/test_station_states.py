@@ -63,6 +63,28 @@ def test_station_fault_is_shown_after_a_site_restart_until_station_or_staff_clea
     assert [each.state for each in cleared] == ["free"] * 3 + ["plugged"]
 
 
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_fault_that_ends_while_the_site_is_down_is_cleared_although_no_state_is_reported(driver):
+    habits = dict.fromkeys((1, 2), ("quiet_states",))
+
+    async def observe(garage):
+        await garage.until(20.01)
+        stations = [garage.bays[each].station for each in (1, 2)]
+        for each in stations:
+            each.break_down(1)
+        await rows(garage)
+        await end_tasks(garage.kiosk_task, garage.seller_task)
+        for each in stations:
+            each.repair(1)
+        await restart(garage)
+        return await rows(garage), [each.connectors[1].reservation for each in stations]
+
+    night = Night([Stay(2, "nobody", 20, 22, 5)], habits=habits, driver=driver)
+    after, reservations = watch(night, observe)
+    assert [each.state for each in after[:2]] == ["free", "plugged"]
+    assert reservations == [None, None]
+
+
 def test_a_fault_of_the_whole_station_raises_an_alert_until_it_ends():
     async def observe(garage):
         await garage.until(20.01)
