@@ -4,6 +4,7 @@ from unittest.mock import patch
 
 import pytest
 
+from tangleway.lab.fakes.ocpp16 import FakeOcpp16
 from tests.ordinary.sites import one_driver, stations
 from tests.ordinary.sites.plan import AMPERE_W, PRICE, Stay, Trouble
 from tests.ordinary.sites.scripted import EVEREST, played_rightly, site
@@ -104,6 +105,20 @@ def test_neighbours_still_get_power_if_a_full_or_sleeping_car_is_reported_as_cha
     with patch.object(stations.Connector, "activity", activity):
         record = play(plan)
     assert mean_a(record, 2, 480, 720) >= least_a
+
+
+def test_register_that_freezes_at_a_station_without_states_raises_an_alert_at_the_next_car():
+    """During the first charge, it looks like a full car."""
+
+    def send_status(station, connector, send=FakeOcpp16.send_status):
+        if not connector.transaction:
+            send(station, connector)
+
+    stays, frozen = (car(1, 0, leaves_s=120), car(1, 150)), Trouble("frozen meter", 1, 60, 300)
+    plan = site("ocpp16", *stays, troubles=[frozen], for_s=0, habits=("no power values",))
+    with patch.object(FakeOcpp16, "send_status", send_status):
+        record = play(plan)
+    assert "has delivered nothing" in record.shown[360][1].alert
 
 
 @pytest.mark.parametrize("sample_s", slow_after(1, [60, 10]))
