@@ -160,6 +160,11 @@ def test_visitors_who_queue_or_pay_early_each_pay_one_toll(seed):
     assert [each for each in tolls if each.fault] == []
 
 
+def test_car_with_a_timer_returns_to_its_idle_cable_after_trying_a_strangers():
+    day = generated_day(860038)
+    assert [each for each in visits(day, play(day)) if each.fault] == []
+
+
 def test_three_cars_with_swapped_cables_reach_their_targets_and_pay_only_for_a_long_trial():
     day = generated_day(120034, has_gaps=False, has_visitors=False)
     outcomes = play(day)
