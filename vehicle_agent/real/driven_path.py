@@ -80,7 +80,8 @@ class PathLeg(NamedTuple):
         aside_m = first_aside_m + (last_aside_m - first_aside_m) * share
         if abs(aside_m + self._bend_m(share, direction)) > ASIDE_M:
             return None
-        if self.time_s > SLOW_LEG_S and self._doubt_m(share, direction) > ASIDE_M:
+        is_unseen = self.time_s > SLOW_LEG_S and not self.has_end_near(gantry)
+        if is_unseen and self._doubt_m(share, direction) > ASIDE_M:
             return None
         driven_s = min(self.time_s, self.length_m / SLOWEST_M_S)
         return self.end.at_us - int((1 - share) * driven_s * US_PER_S)
