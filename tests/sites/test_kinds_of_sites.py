@@ -36,7 +36,7 @@ def sell_by_phone(owner, services):
             times.append(time.monotonic())
 
         receipt = park(owner, meanwhile=crash)
-        total = Decimal(re.search(r"Total</th> <td>([\d.]+)\s€", receipt)[1])
+        total = Decimal(re.search(r"Total</th> <td[^>]*>([\d.]+)\s€", receipt)[1])
         billed_s = float(total) * 3_600 / HOUR_PRICE
         assert times[2] - times[1] - 1 <= billed_s <= time.monotonic() - times[0] + 1
         assert "VAT" in receipt
