@@ -354,6 +354,22 @@ def test_honest_agent_is_still_checked_when_its_partner_is_an_adversary(
         assert not check(cheats(lie(honest)).told_by_honest).ok
 
 
+@pytest.mark.parametrize("is_adversary", [False, True])
+def test_refund_after_the_buyer_has_stopped_must_be_only_in_an_honest_sellers_journal(
+    honest: RunEvidence, is_adversary: bool
+) -> None:
+    refund = record("r1", Kind.TRANSFER, (MILL, ANNA), amount=20, terms="s1")
+    run = replace(
+        with_balance(0, 670)(with_balance(1, 280)(honest)),
+        records=(*honest.records, refund),
+        adversaries=frozenset({"mill"} if is_adversary else ()),
+    )
+    known_to_seller = with_side(1, transactions=("h1", "s1", "r1"), credited=20)(run)
+
+    assert books_agree_with_ledger(known_to_seller.told_by_honest).ok
+    assert books_agree_with_ledger(run.told_by_honest).ok == is_adversary
+
+
 def test_request_replayed_to_another_seller_counts_as_a_separate_negotiation(
     honest: RunEvidence,
 ) -> None:
