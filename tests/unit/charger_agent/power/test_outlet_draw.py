@@ -19,7 +19,8 @@ def watched(**traits):
     [
         (3, 2_300, None, 10 * A),
         (3, 4_048, None, 16 * A),
-        (3, 4_600, None, 10 * A),
+        (3, 4_600, None, 16 * A),
+        (3, 5_060, None, 11 * A),
         (3, 9_000, None, 9_000),
         (3, 2_300, 4, 4 * A),
         (1, 2_000, 10, 2_300),
@@ -80,5 +81,17 @@ def test_excess_explained_by_high_voltage_lowers_the_limit_but_never_stops_the_c
     draw, clock = watched()
     for at_s in range(1_000, 1_200, 10):
         draw.add(OutletLoad(at_s, 3 * 16 * voltage_v, 3 * at_s), 16 * A)
+        clock.advance(10)
+    assert (draw.trim_w, draw.is_offender, draw.is_overdue) == (trim_a * A, False, False)
+
+
+@pytest.mark.parametrize(("first_w", "trim_a"), [(4_140, 2), (16 * A, 0)])
+def test_power_of_18_a_on_one_phase_lowers_a_16_a_limit_unless_the_car_has_shown_more_phases(
+    first_w, trim_a
+):
+    draw, clock = watched()
+    draw.add(OutletLoad(1_000, first_w), 16 * A)
+    for at_s in range(1_000, 1_200, 10):
+        draw.add(OutletLoad(at_s, 18 * 230, at_s - 1_000), 16 * A)
         clock.advance(10)
     assert (draw.trim_w, draw.is_offender, draw.is_overdue) == (trim_a * A, False, False)
