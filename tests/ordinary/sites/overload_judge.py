@@ -86,7 +86,8 @@ def _is_unavoidable(plan, amperes, at_s):
     drawing = {outlet: each_a for outlet, each_a in amperes.items() if each_a}
     if any(_exceeds_unseen(plan, it, at_s) or _is_first_cut(plan, it, at_s) for it in drawing):
         return True
-    kinds = (WELDED,) if plan.is_ocpp else (WELDED, *OF_LIMITS)  # A station ends its transaction.
+    ends_transactions = plan.is_ocpp or plan.driver == "everest"
+    kinds = (WELDED,) if ends_transactions else (WELDED, *OF_LIMITS)  # Others ignore a stop, too.
     unstoppable = [outlet for outlet in drawing if _lasting(plan, outlet, kinds, at_s)]
     loads = [outlet for outlet in drawing if outlet not in plan.devices]
     return bool(unstoppable) and _is_overload(plan, [drawing[it] for it in unstoppable + loads])
