@@ -134,7 +134,9 @@ class NoPowerWatch:
         """
         site = self._site
         claim = site.claims[name]
-        shares_w = {each: it.limit_w for each, it in site.claims.items() if it.limit_w}
+        shares_w = {
+            each: max(it.limit_w, it.unguarded_w) for each, it in site.claims.items() if it.limit_w
+        }
         if claim.limit_w or not shares_w or not site.demands_w.get(name):
             return False
         if is_underrated(site.outlets[name]):  # No turn would let it charge.
@@ -150,7 +152,8 @@ class NoPowerWatch:
                 or each in site.switched
                 or (site.claims[each].rank < claim.rank and not has_time)
             }
-        least_w = max(1, min(claim.least_w, claim.most_w))
+        whole_w = min(claim.unguarded_w, Headroom(site.limits, site.fallbacks_w).highest_w(name))
+        least_w = max(1, min(claim.least_w, claim.most_w), whole_w)
         return Headroom(site.limits, kept_w).highest_w(name) >= least_w
 
 

@@ -18,6 +18,9 @@ SITE_A = 22
 
 LOWER_RATING = "limit the current in the device"
 
+FIRST_TURN_MIN = 16
+"""A station without a default limit waits for the end of its neighbour's turn."""
+
 
 @pytest.fixture(autouse=True)
 def more_habits():
@@ -62,7 +65,9 @@ async def update_firmware(site):
 @pytest.mark.cures("outlet-too-large")
 def test_outlet_that_was_too_large_sells_once_its_rating_is_lowered():
     async def steps(site):
-        await site.leave(await site.arrive())
+        first = await site.arrive()
+        await wait(FIRST_TURN_MIN * MINUTE)
+        await site.leave(first)
         assert LOWER_RATING in await site.until_alert("outlet-too-large")
 
         await lower_rating(site, 10)
@@ -77,7 +82,7 @@ def test_outlet_that_was_too_large_sells_once_its_rating_is_lowered():
 def test_fuse_is_safe_in_a_power_cut_once_the_rating_of_a_forgetful_station_is_lowered():
     async def steps(site):
         first = await site.arrive()
-        assert LOWER_RATING in await site.until_alert("fuse-at-risk")
+        assert LOWER_RATING in await site.until_alert("fuse-at-risk", within_min=FIRST_TURN_MIN)
         await site.leave(first)
         assert LOWER_RATING in await site.until_alert("station-loses-limits")
 

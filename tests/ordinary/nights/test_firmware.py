@@ -24,3 +24,10 @@ def test_charge_deferred_to_cheap_hours_survives_a_site_restart(driver, stack):
     assert failures(night, outcomes) == [], outcomes[stay].lines
     assert max(each.kwh for each in outcomes[stay].cable if each.hour < 25) == 0
     assert outcomes[stay].kwh == pytest.approx(10, abs=0.1)
+
+
+def test_idle_car_that_cannot_go_below_6_a_is_paused_for_a_car_at_a_microocpp_station():
+    stays = [Stay(1, "visitor", 22, 22.8, 1.5), Stay(2, "visitor", 22.3, 22.8, 3)]
+    habits = {1: ("least_6a",), 2: ("microocpp",)}
+    night = Night(stays, outlets=2, outlet_a=32, habits=habits, forgets_limits=True)
+    assert failures(night, play(night)) == []

@@ -81,6 +81,11 @@ def _starved_cars(plan, record):
     unlimited = {each for each in sharing if plan.has(each, "no limits")}
     rest_a = plan.site_a - len(unlimited) * plan.outlet_a
     takes_turns = rest_a < 8 * len(sharing - unlimited)
+    for_s = min(180, plan.heals_s / 2)
+    charging = {
+        it for it, trace in record.traces.items() if any(trace.powers_w(at_s - for_s, at_s))
+    }
+    forgetful = set(filter(plan.forgets_limits, charging))
 
     for stay in paid:
         visit, trace = record.visits[stay], record.traces[stay.outlet]
@@ -88,7 +93,6 @@ def _starved_cars(plan, record):
             continue
         share_a = plan.outlet_a if stay.outlet in unlimited else rest_a / len(sharing - unlimited)
         fair_a = min(plan.outlet_a, max(6, share_a))
-        for_s = min(180, plan.heals_s / 2)
         mean_a = trace.between_wh(at_s - for_s, at_s) * 3_600 / for_s / plan.ampere_w
         if mean_a >= FAIR * fair_a - max(0, -stay.more_a):
             continue
@@ -97,7 +101,8 @@ def _starved_cars(plan, record):
         if visit.is_running and unlimited and takes_turns and gets_power:
             continue
         told = f"row: {rows[stay.outlet].text}; page: {visit.page}"
-        if visit.is_running and gets_power and _waits_for_turn(plan, record, stay.outlet, for_s):
+        has_turns = _lacks_room(plan, stay, mean_a, charging=charging, forgetful=forgetful)
+        if visit.is_running and gets_power and has_turns:
             yield Accepted("takes turns", stay.outlet, told)
         elif not visit.is_running and may_end(plan, stay) and gets_power:
             yield Accepted("pays again", stay.outlet, told)
@@ -110,13 +115,15 @@ def _starved_cars(plan, record):
             yield Failure(cause, stay.outlet, f"{mean_a:.1f} of {fair_a:.1f} A; {told}")
 
 
-def _waits_for_turn(plan, record, outlet, for_s):
-    """Return whether other stations that forget their limits have left no room for its rating."""
-    at_s = _judged_s(plan)
-    others = [each for each in plan.devices if plan.forgets_limits(each) and each != outlet]
-    charging = [each for each in others if any(record.traces[each].powers_w(at_s - for_s, at_s))]
-    has_room = (len(charging) + 1) * plan.outlet_a <= plan.site_a
-    return plan.forgets_limits(outlet) and not has_room
+def _lacks_room(plan, stay, mean_a, *, charging, forgetful):
+    """Return whether a car is short only because stations that forget limits need their ratings."""
+    whole = {each for each in charging if plan.needs_rating(each)} - {stay.outlet}
+    others = len(charging - whole - {stay.outlet})
+    rest_a = plan.site_a - len(whole) * plan.outlet_a
+    if plan.forgets_limits(stay.outlet):
+        return rest_a - 6 * others < plan.outlet_a
+    share_a = rest_a / (others + 1)
+    return bool(forgetful) and (share_a < 6 or mean_a >= FAIR * share_a - max(0, -stay.more_a))
 
 
 def _starved_in_troubles(plan, record):

@@ -37,6 +37,20 @@ def test_microocpp_stations_take_turns_so_that_a_power_cut_overloads_nothing():
     assert record.earlier_alerts[180] == []
 
 
+@pytest.mark.parametrize(("site_a", "amperes"), slow_after(1, [(40, [32, 8]), (36, [32, 0])]))
+def test_neighbour_gets_only_what_the_rating_of_a_microocpp_station_leaves(site_a, amperes):
+    stays = Stay(1, 0), Stay(2, 20)
+    troubles = power_cut((1,), 200)
+    for each in troubles:
+        each.variant = True  # The site does not notice that the link is down.
+    plan = site("ocpp16", *stays, troubles=troubles, outlet_a=32, site_a=site_a)
+    plan.devices[1] = Device(habits=MICROOCPP)
+    record = play(plan)
+    assert [round(each.power_w(199) / AMPERE_W) for each in record.traces.values()] == amperes
+    assert highest_a(record, 0, 590) == sum(amperes)
+    assert {each.cause for each in findings(plan, record)} <= {"takes turns"}
+
+
 @pytest.mark.parametrize(("habits", "first_a"), slow_after(1, [(UNKNOWN, 64), ((), 32)]))
 def test_register_that_rose_too_much_across_a_boot_is_remembered_across_a_restart(habits, first_a):
     troubles = [*power_cut((1, 2), 240), Trouble("site restart", 1, 480, 20, variant=True)]
@@ -45,7 +59,7 @@ def test_register_that_rose_too_much_across_a_boot_is_remembered_across_a_restar
     plan = site("ocpp16", *stays, troubles=troubles, outlet_a=32, site_a=32, habits=habits, for_s=9)
     record = play(plan)
     assert [highest_a(record, 240, 400), highest_a(record, 600, 750)] == [first_a, 32]
-    assert ("take turns" in str(record.shown[540])) is bool(habits)
+    assert ("waits its turn" in str(record.shown[540])) is bool(habits)
 
 
 @pytest.mark.alerts("outlet-too-large")

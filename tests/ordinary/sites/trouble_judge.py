@@ -23,11 +23,12 @@ def starved_cars(plan, record, *, is_excused):
     if any(plan.has(each, "no limits") for each in plan.devices):
         return  # Such a station takes turns with the others.
     forgetful = [each for each in plan.devices if plan.forgets_limits(each)]
+    needed_a = sum(plan.outlet_a if each in forgetful else 6 for each in plan.devices)
     for stay in plan.stays:
-        if stay.outlet in forgetful and len(forgetful) * plan.outlet_a > plan.site_a:
-            continue  # So do stations that forget their limits, with each other.
+        if stay.outlet in forgetful and needed_a > plan.site_a:
+            continue  # So do stations that forget their limits.
         for trouble, from_s in _windows(plan, record, stay):
-            due_a = _equal_share_a(plan, from_s)
+            due_a = _equal_share_a(plan, from_s, stay.outlet)
             energy_wh = record.traces[stay.outlet].between_wh(from_s, from_s + WINDOW_S)
             mean_a = energy_wh * 3_600 / WINDOW_S / plan.ampere_w
             is_short = due_a >= LEAST_A and mean_a < FAIR * due_a - max(0, -stay.more_a)
@@ -55,7 +56,7 @@ def _is_near(trouble, from_s):
     return trouble.at_s < from_s + WINDOW_S and from_s < trouble.ends_s + 2 * SETTLES_S
 
 
-def _equal_share_a(plan, from_s):
+def _equal_share_a(plan, from_s, own):
     held = {
         outlet
         for outlet in plan.devices
@@ -68,5 +69,6 @@ def _equal_share_a(plan, from_s):
         for each in plan.stays
         if each.comes_s < from_s + WINDOW_S and from_s < (each.leaves_s or from_s) + SETTLES_S
     }
+    held |= set(filter(plan.forgets_limits, sharing)) - {own}
     rest_a = plan.site_a - len(held) * plan.outlet_a
     return min(plan.outlet_a, rest_a / max(1, len(sharing - held)))

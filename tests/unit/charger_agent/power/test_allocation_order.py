@@ -24,6 +24,10 @@ def offender():
     return switched(is_on=False, is_offender=True)
 
 
+def unguarded(limit_a=0, since_s=0, **known):
+    return car(limit_a, since_s, unguarded_w=320, **known)
+
+
 def idle(limit_a=0, since_s=1_000, **known):
     return car(limit_a, since_s, is_resting=True, **known)
 
@@ -64,6 +68,14 @@ CASES = {
     "one try at a time": (12, [car(6, 4_000), idle(6, raised_s=NOW_S), idle()], [6, 6, 0]),
     "a full try is enough": (32, [car(), idle(10, raised_s=NOW_S), idle()], [22, 10, 0]),
     "a rest stays where it is": (6, [idle(0, 10), idle(6, 10)], [0, 6]),
+    "an unguarded outlet keeps its rating": (40, [unguarded(), car()], [32, 8]),
+    "also for a slow car": (40, [unguarded(most_w=100), car()], [10, 8]),
+    "but not for an idle one": (36, [unguarded(0, 10, is_resting=True), car()], [0, 32]),
+    "a car waits for an unguarded one": (36, [unguarded(32, 10), car()], [32, 0]),
+    "until its turn ends": (36, [unguarded(32, 4_000), car()], [0, 32]),
+    "an unguarded one waits, too": (36, [unguarded(), car(32, 10)], [0, 32]),
+    "and gets its turn": (36, [unguarded(), car(32, 4_000)], [32, 0]),
+    "one that never fits charges alone": (20, [unguarded(20, 10), car()], [20, 0]),
 }
 
 
@@ -89,6 +101,13 @@ def test_two_cars_share_what_is_left_after_reserving_for_uncontrollable_or_offli
     reserved, expected
 ):
     assert amperes(32, [car(), car()], **reserved) == expected
+
+
+@pytest.mark.parametrize(("limit_a", "expected"), [(0, [0]), (32, [30])])
+def test_unguarded_outlet_does_not_start_beside_a_stuck_one_but_is_not_paused_for_it(
+    limit_a, expected
+):
+    assert amperes(40, [unguarded(limit_a)], fixed_w={"b": 100}) == expected
 
 
 @pytest.mark.parametrize(("is_idle", "usable_w"), [(True, [0, 4_140]), (False, [4_139, 4_140])])
