@@ -52,17 +52,19 @@ def new_drivers(
     shared: SharedParts | None = None,
     *,
     only: Collection[str] | None = None,
+    stored: DriverNotes | None = None,
 ) -> dict[str, ChargerDriver]:
     """Create the drivers of all outlets, by name, without connecting to the devices.
 
     Args:
         shared: The parts that the drivers share, if some exist already.
         only: The names of the outlets that need one; None for all.
+        stored: The site's notes, if `ports` has no journal.
 
     Raises:
         UnknownDriverError: There is no such driver, or its options are invalid.
     """
-    notes = PrefixedNotes(ports.journal or MemoryNotes())
+    notes = PrefixedNotes(ports.journal or stored or MemoryNotes())
     shared = shared or SharedParts()
     site = settings.new_site()
     has_room = always_has_room(settings)

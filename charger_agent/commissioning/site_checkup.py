@@ -21,6 +21,7 @@ from charger_agent.drivers import (
     ChargerDriver,
     SharedParts,
 )
+from charger_agent.drivers.agent_ports import DriverNotes
 from charger_agent.drivers.ocpp.learned_quirks import NOTE as QUIRKS_NOTE, copy_power_cut_verdicts
 from charger_agent.drivers.ocpp.states.reported_states import NOTE as STATES_NOTE
 from charger_agent.duplicate_outlets import duplicates_in
@@ -34,7 +35,6 @@ from tangleway.capacity import ImportCapacity
 from tangleway.runtime import (
     Clock,
     DevicePorts,
-    Journal,
     MemoryJournal,
     end_tasks,
 )
@@ -52,7 +52,7 @@ async def check_up(
     *,
     tell: Callable[[str], None] = lambda _: None,
     power_cut: bool = False,
-    journal: Journal | None = None,
+    journal: DriverNotes | None = None,
     left_alone: Mapping[str, str] | None = None,
     charging: Collection[str] = (),
 ) -> tuple[OutletCheckup, ...]:

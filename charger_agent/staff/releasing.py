@@ -21,7 +21,7 @@ from charger_agent.staff.running_site import RunningSite, one_of
 from charger_agent.staff.station_controls import StationControls, stations_of
 from ledger_core import InputError, RefusedError
 from tangleway.basics.commands import command_line
-from tangleway.runtime import Clock, DevicePorts, SqlJournal
+from tangleway.runtime import Clock, DevicePorts, JournalReader, UnconvertedNotes
 
 UNSAVED = (
     "If an earlier release has configured it, check its meter interval, measurands, offline"
@@ -63,14 +63,14 @@ async def release_without_site(
         DriverSilentError: The station does not connect, or does not answer.
     """
     async with contextlib.AsyncExitStack() as stack:
-        journal = None
+        notes = None
         closed = set()
         if journal_file is not None:
-            journal = await SqlJournal.open(journal_file)
-            stack.push_async_callback(journal.close)
-            closed = await journal.transact(_closed_outlets)
+            notes = UnconvertedNotes(journal_file)
+            with JournalReader(journal_file) as journal:
+                closed = journal.read(_closed_outlets)
         chance = random.Random(settings.seed)  # noqa: S311 (jitter, no secret)
-        drivers = new_drivers(settings, DevicePorts(clock=clock, random=chance, journal=journal))
+        drivers = new_drivers(settings, DevicePorts(clock=clock, random=chance), stored=notes)
         stations = _outlets_of(station, stations_of(drivers))
         own = [drivers[name] for name in stations]
         identity = next(iter(stations.values())).identity

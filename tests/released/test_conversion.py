@@ -17,6 +17,7 @@ from tangleway.runtime import (
     JournalReader,
     JournalUnavailableError,
     SqlJournal,
+    UnconvertedNotes,
 )
 from tangleway.runtime.accounts import ReceiptBook
 from tangleway.runtime.journal import sql_journal
@@ -28,6 +29,18 @@ from tests.unit.tangleway.runtime.accounts.samples import NOW, draft
 
 NOW_US = 1_800_000_000_000_000
 KIOSK = recorded("kiosks")["quiet day at d4799dc2"]["journals"]["kiosk"]["notes"]
+
+SIMULATED_SITE = f"""
+name = "site"
+network = "pilot"
+key_file = "site.key"
+journal = "journal.db"
+position_m = [0, 0]
+site_power_w = 22_000
+ledger = {{ endpoint = "tcp://127.0.0.1:9", node_key = "{"0" * 64}" }}
+pricing = {{ tariff = {{ elements = [ {{ kind = "energy", price = 300_000 }} ] }} }}
+outlets = [{{ name = "left", power_w_max = 7_360, driver = "simulated" }}]
+"""
 
 
 @pytest.fixture
@@ -185,6 +198,27 @@ def test_refused_change_of_a_key_converts_nothing(tmp_path, capsys):
     assert run_command(["key", "site", str(site / "site.toml")]) == 4
     assert "open sales" in capsys.readouterr().err
     assert written(file) == before
+
+
+def test_check_of_a_stopped_sites_chargers_converts_nothing(tmp_path):
+    (settings := tmp_path / "site.toml").write_text(SIMULATED_SITE)
+    put_back(recorded("journals")["charge anna at d4799dc2"], file := tmp_path / "journal.db")
+    before = written(file)
+
+    assert run_command(["doctor", "charger", "--config", str(settings)]) == 0
+    assert written(file) == before
+
+
+async def test_drivers_note_is_saved_and_deleted_without_a_conversion(file):
+    before, notes = execute(file, "PRAGMA user_version"), UnconvertedNotes(file)
+
+    await notes.note("driver/a", b"1")
+    await notes.note("driver/b", b"2")
+    await notes.note("driver/a", None)
+
+    assert await notes.notes("driver/") == {"driver/b": b"2"}
+    assert execute(file, "PRAGMA user_version") == before
+    assert (await notes_after_a_start(file))["driver/b"] == b"2"
 
 
 @pytest.mark.parametrize(
