@@ -190,15 +190,19 @@ class StayBilling:
 
         Without a fixed price, it bills the longest possible stay: since the car park's records
         began, but at most `owed_s_max`. After a restore, the car may have entered since the backup,
-        so it pays at most for the time since that restore.
+        so it pays at most for the time since that restore. No more cars than there are bays can
+        have been inside then; once so many have left on such tickets, the usual price applies.
         """
         price = self._site.settings.pricing.lost_ticket_price
         began_us = self._site.stays.began_us
         usual = self._ticket(memory, number=number, price=price, began_us=began_us)
         if (restored_us := self._site.lacks_cars_since_us) is None:
             return usual
-        since_restore = self._ticket(memory, number=number, price=None, began_us=restored_us)
-        return min(since_restore, usual, key=lambda each: self.debt(each).amount)
+        if self._site.staff_list.discounts_since(restored_us) >= len(self._site.car_park.bays):
+            return usual
+        cheaper = self._ticket(memory, number=number, price=None, began_us=restored_us)
+        cheaper.restore_discount = self.debt(usual).amount - self.debt(cheaper).amount
+        return cheaper if cheaper.restore_discount >= 0 else usual
 
     def _ticket(
         self, memory: DialogueState, *, number: bytes, price: int | None, began_us: int

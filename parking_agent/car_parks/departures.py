@@ -65,6 +65,10 @@ class Departures:
 
     async def _note_passed(self, parked: ParkedCar, *, is_seen: bool = True) -> None:
         """Record that a car has gone through the exit, and free its bay."""
+        if parked.restore_discount:
+            self._site.staff_list.add_discount(self._site.now_us(), parked.restore_discount)
+            parked.restore_discount = 0
+            await self._site.save_all([parked])
         if parked.ticket is not None and not parked.is_out:
             await self._end_stay_of_ticket(parked)
         # A lost ticket has no car that could turn out to be still inside.

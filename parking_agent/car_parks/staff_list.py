@@ -17,11 +17,15 @@ from collections.abc import Iterable
 
 import msgspec
 
+from ledger_core import format_sum
 from ledger_core.units import US_PER_DAY
 from parking_agent.car_parks.stays import ParkedCar, StayBook, UnknownExit
 
 LISTED_US = US_PER_DAY
 """How long a miscount is listed if no car inside can explain it: until the next shift. [µs]"""
+
+DISCOUNTS_LISTED_US = 35 * US_PER_DAY
+"""How long a cheaper lost ticket after a restore is listed: until the month is closed. [µs]"""
 
 EXITS_MAX = 100
 """Number of unknown exits that are kept. More mean that a sensor is broken."""
@@ -29,6 +33,7 @@ EXITS_MAX = 100
 _UNPAID_EXIT = "a car has left without ending a parking session"
 _PAID_EXIT = "a car left on a lost ticket: end and refund its session"
 """Only the session of a car that a camera knows is ended and refunded automatically."""
+_DISCOUNT = "because of the restore, a lost ticket has cost {} less than usual"
 _EXIT_BY_HAND = "staff have let a car out: check that the right session has ended"
 
 
@@ -63,6 +68,14 @@ class StaffList:
     def add_exit_by_hand(self, at_us: int, *, named: bytes) -> None:
         """Record an exit that staff have opened for a car that no camera has recognised."""
         self._exits = [*self._exits, UnknownExit(at_us=at_us, is_by_hand=True, named=named)]
+
+    def add_discount(self, at_us: int, amount: int) -> None:
+        """Record that a car has left on a lost ticket that a restore has made cheaper."""
+        self._stays.site.restore_discounts[at_us] = amount
+
+    def discounts_since(self, since_us: int) -> int:
+        """Return how many cars have left on such tickets since a time. [µs since 1970]"""
+        return sum(at_us >= since_us for at_us in self._stays.site.restore_discounts)
 
     def exit_of(self, parked: ParkedCar) -> UnknownExit | None:
         """Return the earliest unknown exit that may have been this car's."""
@@ -103,6 +116,7 @@ class StaffList:
         """Remove all miscounts, because the car park is empty."""
         self._exits = []
         self._stays.site.strangers_us = []
+        self._stays.site.dismissed_us |= self._stays.site.restore_discounts.keys()
 
     def forget_old(self, now_us: int) -> None:
         """Remove the old miscounts that no car can explain."""
@@ -114,7 +128,13 @@ class StaffList:
             each for each in self._exits if each.at_us > oldest_us or each.stay in listed
         ]
         site.strangers_us = [at_us for at_us in site.strangers_us if at_us > from_us]
-        site.dismissed_us &= {*site.strangers_us, *(each.at_us for each in self._exits)}
+        site.restore_discounts = {
+            at_us: amount
+            for at_us, amount in site.restore_discounts.items()
+            if at_us > now_us - DISCOUNTS_LISTED_US
+        }
+        exits_us = (each.at_us for each in self._exits)
+        site.dismissed_us &= {*site.strangers_us, *site.restore_discounts, *exits_us}
 
     def lines(self, overdue: Iterable[ParkedCar]) -> list[ToCheck]:
         """Return the list, the oldest line first.
@@ -128,6 +148,10 @@ class StaffList:
             )
             for at_us in self._stays.site.strangers_us
         ]
+        lines += (
+            ToCheck(at_us=at_us, text=_DISCOUNT.format(format_sum(amount)), is_reminder=True)
+            for at_us, amount in self._stays.site.restore_discounts.items()
+        )
         cars = {
             each.stay: _line(each, each.paid_until_us, "has not paid since") for each in overdue
         }

@@ -255,6 +255,9 @@ class ParkedCar(StayWhereabouts, kw_only=True):
     """How much parking time a promise pays for, if the stay continues. [µs]"""
     ticket: LostTicket | None = None
     """Set if this record is no car, but a lost ticket."""
+    restore_discount: int = 0
+    """How much less than usual its lost ticket costs after a restore; 0 once that is listed for
+    staff. [base units]"""
 
     @property
     def pays_for(self) -> bytes | None:
@@ -531,6 +534,8 @@ class SiteRecord(msgspec.Struct, kw_only=True):
     """When the car park has last saved that it is online; None if it never has. [µs since 1970]"""
     restored_at_us: int = 0
     """The latest restore from a backup that the stays allow for; 0 if none. [µs since 1970]"""
+    restore_discounts: dict[int, int] = {}
+    """The `ParkedCar.restore_discount` of each car that has left, by the time of its exit."""
     unknown_exits: list[UnknownExit] = msgspec.field(default_factory=list, name="exits")
     """Those that staff have yet to check, the earliest first."""
     strangers_us: list[int] = []

@@ -22,7 +22,7 @@ from tangleway.negotiation import (
     Terms,
     Usage,
 )
-from tangleway.runtime import DeliveryOverError, MemoryJournal
+from tangleway.runtime import DeliveryOverError, MemoryJournal, RestoreMark
 from tests.support.dialogues.memories import agreed, in_state
 from tests.support.parking.camera_park import ANNA, BEN, UNREAD, CameraPark
 from tests.support.parking.park_bench import DAY_S, LEAVE_WITHIN_S, SensedPark
@@ -69,6 +69,33 @@ async def test_lost_ticket_costs_the_list_price_regardless_of_other_cars_debts(
     await buy(park)
     await park.drives_off()
     assert (park.exit.pulses, len(park.backend.cars)) == (1, 1)
+
+
+@pytest.mark.parametrize("passback", [Passback.SOFT, Passback.HARD])
+async def test_restore_makes_one_lost_ticket_for_each_bay_cheaper_and_lists_it(
+    passback: Passback,
+) -> None:
+    first = SensedPark(journal := MemoryJournal())
+    await first.backend.open()
+    await first.clock.advance(2 * DAY_S)
+    await first.backend.close()
+    now_us = first.clock.now_us()
+    restored = {"restored": RestoreMark(backup_at_us=now_us, restored_at_us=now_us)}
+
+    for number in range(3):  # The count survives a restart.
+        park = SensedPark(journal, clock=first.clock, ports=restored, bays=2, passback=passback)
+        await park.backend.open()
+        await park.pass_time(600)
+        assert (price(park) == DAY_PRICE) is (number == 2)
+        await park.comes()
+        await park.pays(await accept(park, number + 1))
+        await park.drives_off()
+        assert park.exit.pulses == 1
+        lines = [each.text for each in park.backend.to_check if "restore" in each.text]
+        await park.backend.close()
+
+    assert len(lines) == 2
+    assert lines[0].startswith("because of the restore, a lost ticket has cost ")
 
 
 async def test_lost_ticket_opens_an_exit_without_a_sensor() -> None:
