@@ -5,9 +5,13 @@ the sale. The buyer's money would then stay reserved until the hold ends, which 
 
 The seller does not submit an ended sale's voucher again, because the ledger may have lost a refund
 with it. `LostPayments` recovers the payments that were not final yet.
+
+A buyer that has survived a restore may try to stop a sale that the seller has never heard of. Its
+car may be waiting at the exit, so its hold is released at once.
 """
 
-from collections.abc import Callable, Iterable
+import asyncio
+from collections.abc import Awaitable, Callable, Container, Iterable
 from contextlib import suppress
 
 from ledger_core import Hold, RefusedError, UnavailableError, format_sum
@@ -23,6 +27,9 @@ SEARCH_INTERVAL_S = 60.0
 GRACE_S = 2 * OTHERS_S
 """How long a hold stays open after it was found. Its buyer may still settle it, and then the seller
 gets its money. [real s]"""
+
+STOPS_INTERVAL_S = 1.0
+"""The shortest time between two searches, however many buyers try to stop a sale. [real s]"""
 
 HOLDS_MAX = 1_024
 """Maximum number of open holds that are followed; four for each outlet of the largest site."""
@@ -44,16 +51,32 @@ class StrayHolds:
         """The last position that was searched."""
         self._holds: dict[bytes, Hold] = {}
         self._stray_since_s: dict[bytes, float] = {}
+        self._stopping: dict[bytes, Callable[[], Awaitable[None]]] = {}
+        """How to answer each buyer that tries to stop an unknown sale."""
+        self._has_stop = asyncio.Event()
+
+    def hurry(self, buyer: bytes, *, answer: Callable[[], Awaitable[None]]) -> None:
+        """Release a buyer's holds without a sale now, and call `answer` if it had any."""
+        may_have_hold = self._searched < 0 or any(it.payer == buyer for it in self._holds.values())
+        if may_have_hold and len(self._stopping) < HOLDS_MAX:
+            self._stopping[buyer] = answer
+            self._has_stop.set()
 
     async def run(self) -> None:
         """Release such holds until cancelled. A simulation has none without a restore."""
         runtime = self._runtime
         is_real = isinstance(runtime.ledger, ReconnectingLedger)
         while (is_real and not runtime.settings.clock.epoch_us) or runtime.restored:
-            await runtime.clock.sleep(SEARCH_INTERVAL_S)
+            with suppress(TimeoutError):
+                async with runtime.clock.timeout(SEARCH_INTERVAL_S - STOPS_INTERVAL_S):
+                    await self._has_stop.wait()
+            self._has_stop.clear()
+            stopping, self._stopping = self._stopping, {}
             with suppress(RefusedError, UnavailableError):
                 await self._search()
-                await self._release_strays()
+                for buyer in await self._release_strays(at_once=stopping) & stopping.keys():
+                    await stopping[buyer]()
+            await runtime.clock.sleep(STOPS_INTERVAL_S)
 
     async def _search(self) -> None:
         """Add the holds that are new. After a reconnection, the ledger may be an older one."""
@@ -78,20 +101,24 @@ class StrayHolds:
                 self._holds[hold.id] = hold
         self._searched = latest.position
 
-    async def _release_strays(self) -> None:
+    async def _release_strays(self, *, at_once: Container[bytes]) -> set[bytes]:
+        """Release the holds whose grace is over, and those of some buyers; return their payers."""
         runtime = self._runtime
         strays = await self._find_strays()
         now_s = physics_s(runtime.clock)
         self._stray_since_s = {each.id: self._stray_since_s.get(each.id, now_s) for each in strays}
 
+        payers = set()
         for hold in strays:
-            if now_s >= self._stray_since_s[hold.id] + GRACE_S:
+            if hold.payer in at_once or now_s >= self._stray_since_s[hold.id] + GRACE_S:
                 answer, _ = await runtime.wallet.release(hold.id)
+                payers.add(hold.payer)
                 runtime.log.warning(
                     "releasing a hold without a sale",
                     amount=format_sum(hold.amount),
                     verdict=answer.verdict.name,
                 )
+        return payers
 
     async def _find_strays(self) -> list[Hold]:
         """Return the open holds without a running sale, and forget the closed ones."""

@@ -85,6 +85,7 @@ class ParkingStage:
             await asyncio.wait([driver.passing], timeout=8)
             if driver.passing.done():
                 return True
+            await driver.phone.open()  # In a browser, the page updates itself.
         driver.passing.cancel()
         driver.lane._queue.remove(driver.code)
         return False

@@ -27,7 +27,7 @@ def played_rightly(device, *cars, **more):
     return [record.visits[each] for each in cars]
 
 
-@pytest.mark.seeds(*slow_after(3, [855004, 11, 13, 855016, 6, 10, 15, 22, 26]))
+@pytest.mark.seeds(*slow_after(4, [855004, 11, 13, 855092, 855016, 855051, 6, 10, 15, 22, 26]))
 def test_generated_restore_is_right(seed):
     story = generated_story(seed)
     assert findings(story, play(story)) == []
@@ -65,6 +65,11 @@ def test_sale_that_a_surviving_ledger_shows_as_paid_is_not_refunded():
 def test_parked_cars_get_out_and_pay_nothing_for_the_lost_time(rules):
     visits = played_rightly("car park", STAYS, replace(LEAVES, outlet=2), COMES_LATER, **rules)
     assert all(each.paid > 0 for each in visits)
+
+
+def test_car_that_only_the_surviving_kiosk_knows_leaves_right_after_the_restore():
+    (visit,) = played_rightly("car park", Car(200, 450), keeps_ledger=True, keeps_kiosk=True)
+    assert visit.is_served
 
 
 @pytest.mark.parametrize(
