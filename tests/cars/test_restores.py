@@ -37,7 +37,7 @@ class RestoreDay:
 
     async def open(self):
         road, offline = self.road, replace(OFFLINE, within_s=self.chance("gate").choice([5, 600]))
-        barrier = road._barrier("bridge", False)
+        barrier = road._barrier("bridge", False, has_sensor=False)  # The car does not drive up.
         self.gate = await TollSeller(
             road, "bridge", offline=offline, listen="tcp://bridge:7410", gate=barrier
         ).start()
