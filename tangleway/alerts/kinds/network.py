@@ -18,6 +18,17 @@ AWAITS_NODE = NODE_OFFLINE.worded(
     "the site is waiting for its node, and sells nothing", "start the node"
 )
 
+LOST_PAYMENTS = AlertKind(
+    code="ledger-lost-payments",
+    sales=Sales.STOP,
+    cause="the node's ledger has lost payments that this seller has receipts for",
+    remedy="ask the node's operator to restore a newer ledger, or accept the loss",
+    meaning="The node was restored from an older copy, so the money of those payments could be"
+    " spent again. The seller treats that node as offline.",
+    steps="The alert ends when the node has the payments again. If they are lost for good, [accept"
+    " that](../operating/town-restore.md#if-payments-are-lost), and restart the seller.",
+)
+
 BROKER_OFFLINE = AlertKind(
     code="broker-offline",
     sales=Sales.LIMITED,

@@ -36,6 +36,7 @@ from tangleway.buying import read_card
 from tangleway.cli.ledger.card import new_card
 from tangleway.cli.ledger.credit import NetworkFolder
 from tangleway.cli.terminal.check_output import log_to_stderr
+from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import (
     FollowedNode,
     LedgerClient,
@@ -64,7 +65,7 @@ from tangleway.operations.folders.network_folder import (
 )
 from tangleway.operations.folders.treasury_keys import owners_treasury_keys
 from tangleway.operations.machines.machine import is_machine, member_name
-from tangleway.operations.networks.lost_payments import accept_lost_payments
+from tangleway.operations.networks.lost_payments import accept_lost_payments, receipt_folders
 from tangleway.operations.networks.new import (
     create_folder_atomically,
     first_record,
@@ -166,10 +167,7 @@ def renew(
     network = KnownNetwork.read(folder)
     if accept_copy:
         for file in cards:
-            if accept_lost_payments(file, network):
-                say(f"{file} now accepts the restored ledger: start it again")
-            else:
-                say(f"{file} has no receipts of {network.name} here, so it has nothing to accept")
+            _accept_copy(file, network)
         return
     if network.node.policy_file is not None:
         asyncio.run(NetworkFollower(network.node.policy_file).ask_known_operators())
@@ -185,6 +183,19 @@ def renew(
                 changes["broker"] = fresh.broker
         change_settings(file, changes)
         say(f"{file} now pays on the ledger of {folder}")
+
+
+def _accept_copy(member: Path, network: KnownNetwork) -> None:
+    folders = receipt_folders(member)
+    lost = run_with_node(
+        network.node,
+        network.name,
+        lambda client, _: accept_lost_payments(folders, client, network=network.name),
+    )
+    if lost is None:
+        say(f"{member} has no receipts of {network.name} here, so it has nothing to accept")
+    else:
+        say(f"{member} now accepts the restored ledger (lost payments: {lost}): start it again")
 
 
 def _confirm_end_of_sales(folder: Path, *, yes: bool) -> None:

@@ -361,7 +361,11 @@ def send(
     # Report a mistyped address before asking for the password.
     target = decode_address(payee, network=network)
     if card is not None:
+        # Imported late, because the other verbs need no buyer.
+        from tangleway.scripting.checkout import folder_of
+
         payer = card.key_pair
+        server = server._replace(receipts=folder_of(card) / "receipts")
     elif key_file is not None:
         payer = read_key(key_file)
     else:

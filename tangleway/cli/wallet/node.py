@@ -11,6 +11,7 @@ from tangleway.node import LedgerClient
 from tangleway.node.operators import NetworkFollower
 from tangleway.operations.folders.network_currency import adopt_currency
 from tangleway.operations.networks.addresses import NodeAddress
+from tangleway.runtime import ReceiptFolder
 from tangleway.wallet import Payment, Teller
 
 SILENCE_S = 2.0
@@ -60,6 +61,9 @@ def run_with_node(
             try:
                 await teller.network_number()
                 notice.cancel()
+                if node.receipts is not None:
+                    ReceiptFolder(node.receipts).guard(client, network=network)
+                    await client.require_final_record()
                 return await work(client, teller)
             finally:
                 adopt_currency(teller.currency)

@@ -19,7 +19,7 @@ from tangleway.cli.arguments.options import Json
 from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm, write_table
 from tangleway.cli.wallet.tax_table import CarPurchase, tax_lines, tax_table, with_joined_stays
 from tangleway.operations.folders.network_currency import adopt_currency
-from tangleway.runtime import JournalReader
+from tangleway.runtime import Entry, JournalReader, ReceiptFolder
 from tangleway.scripting.checkout import folder_of
 from tangleway.settings import load, read_table
 from vehicle_agent import VehicleSettings
@@ -99,26 +99,40 @@ def _card_file(file: Path) -> Path | None:
     return file if "key" in table else None
 
 
-def _journal_of(file: Path) -> tuple[Path, Currency]:
+def _files_of(file: Path) -> tuple[Path, Path, Currency]:
+    """Return a car's journal, the folder of its receipts, and its currency."""
     if (card_file := _card_file(file)) is None:
         settings = load(file, VehicleSettings)
-        return Path(settings.journal).resolve(), Currency(settings.ledger.currency)
+        journal = Path(settings.journal).resolve()
+        return journal, Path(settings.receipts).resolve(), Currency(settings.ledger.currency)
     card = read_card(card_file)
-    return folder_of(card) / "journal.db", Currency(card.currency)
+    return folder_of(card) / "journal.db", folder_of(card) / "receipts", Currency(card.currency)
+
+
+def _without_lost(entries: list[Entry], receipts: Path, *, car: Path) -> list[Entry]:
+    """Leave out the purchases whose payments a restored ledger has lost, and say so."""
+    lost = ReceiptFolder(receipts).lost_transactions()
+    kept = [each for each in entries if lost.isdisjoint(each.transactions)]
+    if count := len(entries) - len(kept):
+        remark(
+            f"tangleway: a restored ledger has lost payments of {car}, so they are left out"
+            f" ({count}): `wallet history` shows those that the ledger has"
+        )
+    return kept
 
 
 def _purchases_of(files: list[Path]) -> list[CarPurchase]:
     """Return all purchases, oldest first. Two files with the same journal count once."""
     found: list[CarPurchase] = []
-    journals = {_journal_of(file): file for file in reversed(files)}
+    journals = {_files_of(file): file for file in reversed(files)}
     has_namesakes = len({file.stem for file in journals.values()}) < len(journals)
-    for (path, named), file in journals.items():
+    for (path, receipts, named), file in journals.items():
         if not path.exists():
             remark(f"tangleway: {file} has no journal at {path}: run this where its agent runs")
             continue
         with JournalReader(path) as journal:
             currency = named or journal.currency()
-            entries = journal.purchases(sys.maxsize)
+            entries = _without_lost(journal.purchases(sys.maxsize), receipts, car=file)
         car = str(file) if has_namesakes else file.stem
         found += with_joined_stays(CarPurchase.of(it, car=car, currency=currency) for it in entries)
     return sorted(found, key=lambda each: (each.time, each.car))
@@ -132,7 +146,7 @@ def _show_with_places(file: Path, latest: int, *, json: bool) -> None:
         adopt_currency(currency := Currency(settings.ledger.currency) or journal.currency())
         found = [
             _purchase_facts(CarPurchase.of(entry, car=file.stem, currency=currency))
-            for entry in journal.purchases(latest)
+            for entry in _without_lost(journal.purchases(latest), Path(settings.receipts), car=file)
         ]
     for each in found:
         if roads is not None and each["position_m"] is not None:

@@ -41,8 +41,7 @@ def ledger_losses(*, has_validators: bool) -> Iterator[str]:
     if has_validators:
         yield "if a validator has survived, repeat this command with --newer and its folder"
     command = command_line("ledger", "renew", "INVITATION", "MEMBER", "--accept-copy")
-    yield "tell all members: cards, and agents that keep running, may go on without a warning"
     yield (
-        "from its next start, a car's agent or a seller with later payments refuses this ledger,"
-        f" until it runs: {command}"
+        "tell all members: a card, a car or a seller with later payments refuses this ledger,"
+        f" until its owner runs: {command}"
     )

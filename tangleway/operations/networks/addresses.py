@@ -22,6 +22,8 @@ class NodeAddress(NamedTuple):
     """The policy whose quorum may replace the node; None if commands stay with this node."""
     reader: KeyPair | None = None
     """The key with which a command connects, which decides what a private ledger shows it."""
+    receipts: Path | None = None
+    """The folder of a card's receipts; a command refuses a ledger that lacks the latest one."""
 
     def asked_by(self, reader: KeyPair | None) -> "NodeAddress":
         return self._replace(reader=reader)

@@ -32,6 +32,7 @@ from .port import (
     ReconnectingLedger as ReconnectingLedger,
     TransactionLike as TransactionLike,
     is_private as is_private,
+    lacks_final_record as lacks_final_record,
     prove_key as prove_key,
 )
 from .proofs import (

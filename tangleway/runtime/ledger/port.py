@@ -9,6 +9,7 @@ from typing import Protocol
 
 from ledger_core import Hold, KeyPair, Receipt, Records, Verdict
 from tangleway.basics.python_versions import runtime_checkable
+from tangleway.node.client import LedgerClient
 
 
 class AnswerLike(Protocol):
@@ -175,6 +176,11 @@ class ReconnectingLedger(Protocol):
     @property
     def connections(self) -> int:
         """The number of connections so far."""
+
+
+def lacks_final_record(ledger: LedgerPort) -> bool:
+    """Return whether a node is known to have lost a payment that the agent has a receipt for."""
+    return isinstance(ledger, LedgerClient) and ledger.lacks_final_record
 
 
 @runtime_checkable

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from ledger_core import UnavailableError
 from tangleway.buying import CardBuyer, read_card
-from tangleway.node.errors import OldCopyError
 from tangleway.node.store import longest_ledgers, noted_doubts
 from tangleway.scripting.checkout import folder_of
 from tests.integration.support.town_owners import owners_in
@@ -23,7 +23,10 @@ TOLL = "buy bridge@{key} --yes --card anna.toml"
 
 @pytest.fixture
 def town(tmp_path, monkeypatch):
-    """Return a town that has lost its node's folder. Its backups have the first of two tolls."""
+    """Return a town that has lost its node's folder. Its backups have the first of two tolls.
+
+    Its gate is still running.
+    """
     with owners_in(tmp_path, monkeypatch) as owners:
         owners.found("city")
         owners.type(GATE)
@@ -34,7 +37,7 @@ def town(tmp_path, monkeypatch):
         pay_toll(owners)
         owners.type(f"ledger paid street {cash_out(owners)}")
         wait_for(lambda: len([*Path("bridge").rglob("receipts/*.json")]) == 2, "the gate's proofs")
-        owners.stop()
+        owners.stop("street", "city")
         shutil.rmtree("street")
         yield owners
 
@@ -70,10 +73,14 @@ def restore_node(town, monkeypatch):
 
 
 async def read_balance():
-    """Ask as the card's agent does, which knows its receipts."""
+    """Ask as a card does before it pays."""
     card = read_card("anna.toml")
     async with CardBuyer.open(card, folder=folder_of(card)) as buyer:
-        return (await buyer.runtime.ledger.account(card.key_pair.public_key)).balance
+        return await buyer.balance()
+
+
+def gate_status(town):
+    return town.attempt("status", "bridge", "--json").stdout
 
 
 def listed(town):
@@ -86,6 +93,7 @@ def listed(town):
 def test_surviving_validator_brings_back_all_payments_and_a_paid_cash_out_is_not_due(
     town, monkeypatch, is_named_late
 ):
+    town.stop("bridge")
     refused = town.attempt("restore", "backups/street", "--to", "street", "--newer", "bridge")
     assert (refused.returncode, Path("street").exists()) == (2, False)
 
@@ -108,6 +116,7 @@ def test_surviving_validator_brings_back_all_payments_and_a_paid_cash_out_is_not
     assert town.facts("wallet show --card anna.toml")["balance"] == 1_700 * CENT
 
 
+@pytest.mark.alerts("ledger-lost-payments", in_process=False)
 def test_members_go_on_after_accepting_the_loss_and_a_repeated_cash_out_needs_confirming(
     town, monkeypatch
 ):
@@ -117,13 +126,20 @@ def test_members_go_on_after_accepting_the_loss_and_a_repeated_cash_out_needs_co
     said = restore_node(town, monkeypatch)
 
     assert "the ledger lacks all later payments" in said
-    assert "may go on without a warning" in said
-    with pytest.raises(OldCopyError, match="--accept-copy"):
+    assert "refuses this ledger" in said
+    wait_for(lambda: "ledger-lost-payments" in gate_status(town), "the running gate's alert")
+    town.stop("bridge")
+    with pytest.raises(UnavailableError, match="--accept-copy"):
         asyncio.run(read_balance())
-    follow(town, "If payments are lost")
+    bridge = town.facts("wallet show --key-file bridge/toll.key")["address"]
+    refused = town.attempt("wallet", "send", bridge, "1", "--card", "anna.toml")
+    assert (refused.returncode, "--accept-copy" in refused.stderr) == (3, True)
+    assert follow(town, "If payments are lost").count("(lost payments: 1)") == 2
+    assert len(town.facts("wallet purchases anna.toml")["purchases"]) == 1
     assert asyncio.run(read_balance()) == 1_900 * CENT
     town.type(GATE)
     pay_toll(town)
+    assert "ledger-lost-payments" not in gate_status(town)
     reference = cash_out(town)
     assert listed(town) == [[], [200]]
     assert "do not pay yet" in follow(town, "Check the treasury", reference)

@@ -4,7 +4,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from ledger_core import Policy, log_key
+from ledger_core import Policy, UnavailableError, log_key
 from tangleway.buying import CardBuyer, PrepaidCard
 from tangleway.node import write_policy
 from tangleway.node.client import Finality
@@ -51,3 +51,26 @@ async def test_card_submits_a_lost_hold_again_only_if_it_was_still_open(tmp_path
             assert (await paying.info()).size == 1
             await buyer.balance()
             assert (await paying.info()).size == (1 if is_settled else 2)
+
+
+async def test_running_card_refuses_a_ledger_while_it_lacks_the_payment_of_a_receipt(tmp_path):
+    async with embedded_broker() as broker, AsyncExitStack() as stack:
+        async with serving(tmp_path / "newest") as served, served.client() as seller:
+            card = anns_card(tmp_path, served.endpoint, broker)
+            buyer = await stack.enter_async_context(CardBuyer.open(card, folder=tmp_path / "ann"))
+            await buyer.runtime.wallet.submit(hold := held(0))
+            await seller.final(1, timeout_s=PATIENCE_S)
+            buyer.runtime.proofs.guard(await buyer.runtime.proofs.receipt(id_of(hold)))
+            balance = await buyer.balance()
+
+        paying = buyer.runtime.wallet.ledger
+        async with serving(tmp_path / "older", endpoint=served.endpoint):
+            paying.checkpoint = signed_by_a_quorum
+            await paying.info()
+            with pytest.raises(UnavailableError, match="--accept-copy"):
+                await buyer.balance()
+            assert (await paying.info()).size == 1
+
+        async with serving(tmp_path / "newest", endpoint=served.endpoint):
+            await paying.info()
+            assert await buyer.balance() == balance
