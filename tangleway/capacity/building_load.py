@@ -63,6 +63,13 @@ class SiteDraw:
         """
         return sum(car.power_w * PHASES / car.phases[-1] for car in self.cars)
 
+    @cached_property
+    def uneven_load_w(self) -> float:
+        """The same, but each car that may be using a single phase counts as doing so. [W]"""
+        return sum(
+            car.power_w * PHASES / (1 if 1 in car.phases else car.phases[-1]) for car in self.cars
+        )
+
 
 class OutletReading(NamedTuple):
     """What a site knows about its outlets at one moment."""

@@ -64,21 +64,28 @@ class FreePower:
         outlets: OutletReading,
         *,
         shown_since_s: float = -math.inf,
+        shown_until_s: float = math.inf,
+        is_reported: bool = False,
     ) -> None:
         """Update the limit with the meter's value for each phase. [simulated s, W]
 
         Args:
             shown_since_s: The earliest time whose draw of the cars the value can contain.
+            shown_until_s: The latest such time.
+            is_reported: Whether the outlets have surely reported each draw that it contains.
         """
         building_w = building_load_w(grid_w, outlets.measured)
         total_w = len(grid_w) * max(grid_w)
         shown_w = total_w
         if len(grid_w) == 1:  # A sum hides that a single-phase car loads its phase threefold.
-            total_w = building_w + outlets.measured.load_w
+            total_w = building_w + outlets.measured.uneven_load_w
         self._remember(_Sample(at_s, outlets, building_w, shown_w, total_w))
 
         surely_free_w = self._connection_w - max(each.building_w for each in self._samples)
-        maybe_free_w = self._connection_w - self._lowest_building_w(grid_w, shown_since_s)
+        maybe_free_w = self._connection_w - max(
+            self._lowest_building_w(grid_w, shown_since_s, is_reported=is_reported),
+            self._without_later_rises_w(grid_w, shown_until_s),
+        )
         limit_w = min(max(self.limit_w, surely_free_w), maybe_free_w)
         self.limit_w = max(0.0, min(limit_w, self._connection_w))
 
@@ -98,7 +105,9 @@ class FreePower:
         while len(samples) > 1 and samples[1].at_s <= sample.at_s - SETTLES_S:
             samples.popleft()
 
-    def _lowest_building_w(self, grid_w: Sequence[float], shown_since_s: float) -> float:
+    def _lowest_building_w(
+        self, grid_w: Sequence[float], shown_since_s: float, *, is_reported: bool
+    ) -> float:
         """Return the lowest load that the building can have at a value of the meter. [W]
 
         A late meter still shows an overload after the cars have reduced their power. Their highest
@@ -116,11 +125,13 @@ class FreePower:
         # A slight overload can wait until it is clear whether cars have started or been reduced.
         is_slight = latest.total_w <= HARMLESS_SHARE * self._connection_w
         if not overload or (is_slight and latest.at_s < overload[-1].at_s + OUTLET_DELAY_S):
-            return self._without_highest_w(grid_w, [it.outlets.possible for it in recent])
+            draws = [it.outlets.measured if is_reported else it.outlets.possible for it in recent]
+            return self._without_highest_w(grid_w, draws)
 
         overload = overload[: len(recent)]
         lowest_w = self._without_highest_w(grid_w, [it.outlets.measured for it in overload])
         is_unreported = len(latest.outlets.possible.cars) > len(latest.outlets.measured.cars)
+        is_unreported &= not is_reported
         if is_unreported and first < len(calm) and (started_w := _unreported_start_w(calm)):
             before = calm[-1].outlets
             reported_w = self._without_highest_w(grid_w, [before.measured])
@@ -129,6 +140,15 @@ class FreePower:
         # If the meter's value has fallen meanwhile, it already shows that part of the reduction.
         shown_w = _largest_fall([each.shown_w for each in reversed(overload)])
         return min(lowest_w + shown_w, latest.building_w)
+
+    def _without_later_rises_w(self, grid_w: Sequence[float], shown_until_s: float) -> float:
+        """Return the building's lowest load at a value from before the cars' last rise. [W]"""
+        samples = list(self._samples)
+        # The cars may have got more power at any time before the next sample.
+        last = bisect_right(samples, shown_until_s, key=attrgetter("at_s"))
+        if last >= len(samples) - 1:
+            return -math.inf
+        return self._without_highest_w(grid_w, [it.outlets.possible for it in samples[: last + 1]])
 
     def _without_highest_w(self, grid_w: Sequence[float], draws: Sequence[SiteDraw]) -> float:
         """Return the meter's value less the highest of some draws of the cars. [W]"""

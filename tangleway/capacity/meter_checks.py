@@ -174,6 +174,7 @@ class DirectionCheck:
         self._match: tuple[bool, float] | None = None  # whether the meter follows, and since when
         self._impossible_at_s = -math.inf
         self._cars_on_at_s = -math.inf
+        self._size_without_cars_w = math.inf
         self._steady_w = 0.0
         self._steady_since_s = -math.inf
         self._tested_at_s = -math.inf
@@ -200,6 +201,8 @@ class DirectionCheck:
         """Process a value; return whether the meter has just failed a test."""
         if value.possible_w > 0:
             self._cars_on_at_s = value.at_s
+        else:
+            self._size_without_cars_w = sum(map(abs, value.phases_w))
         if abs(value.cars_w - self._steady_w) > VISIBLE_W:
             self._steady_w = value.cars_w
             self._steady_since_s = value.at_s
@@ -232,7 +235,10 @@ class DirectionCheck:
     def _begins_impossible_export(self, value: GridValue) -> bool:
         """Return whether the meter begins to show more export than the fuse would carry."""
         export_w = -len(value.phases_w) * min(value.phases_w)
-        if export_w <= HARMLESS_SHARE * self._connection_w or self.has_large_roof:
+        # An overloaded building looks like a large roof, but a car makes only an export smaller.
+        has_grown = sum(map(abs, value.phases_w)) > self._size_without_cars_w + VISIBLE_W
+        is_roof = self.has_large_roof and (self.score > UNKNOWN or not has_grown)
+        if export_w <= HARMLESS_SHARE * self._connection_w or is_roof:
             return False
         if value.at_s >= self._cars_on_at_s + SETTLES_S:
             self.has_large_roof = True
@@ -255,6 +261,8 @@ class DirectionCheck:
         opposed = opposed_phases(before, value)
         # A late meter may still be showing the previous change, and a positive value does no harm.
         can_fail = before.is_settled and min(*before.phases_w, *value.phases_w) < 0
+        # A battery turns a load on one phase into exports on the others.
+        can_fail &= not (is_balanced(before) and is_balanced(value))
         if opposed is None or (opposed and not can_fail):
             self._match = None
             return None
@@ -268,6 +276,14 @@ class DirectionCheck:
         if opposed:
             self.opposed_phases = opposed
         return is_right
+
+
+def is_balanced(value: GridValue) -> bool:
+    """Return whether a battery or cars that follow the sun may be holding a value near 0.
+
+    Some meters also show 0 for each phase that exports.
+    """
+    return -VISIBLE_W <= sum(value.phases_w) <= COARSE_W or not all(value.phases_w)
 
 
 def opposed_phases(

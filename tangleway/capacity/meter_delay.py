@@ -5,7 +5,7 @@ only lets the site lower a limit sooner.
 """
 
 from collections import deque
-from statistics import median_high
+from statistics import median_high, median_low
 
 from tangleway.devices.delays import TRANSPORT_S, USUAL_EFFECT_S, VALUE_AGE_S
 
@@ -47,6 +47,11 @@ class MeterDelay:
     def longest_s(self) -> float:
         """How long after a new limit a fresh value may still show the old one. [simulated s]"""
         return median_high(self._most_s or [SETTLES_S]) + FOLLOWS_S
+
+    @property
+    def shortest_s(self) -> float:
+        """How long after a new limit a fresh value surely shows the old one. [simulated s]"""
+        return max(0.0, median_low(self._least_s or [0]))
 
     @property
     def is_later_than_outlets(self) -> bool:

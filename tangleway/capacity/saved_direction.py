@@ -22,6 +22,12 @@ class _Knowledge(msgspec.Struct, frozen=True):
     has_shown_power: bool = False
     has_shown_watts: bool = False
     may_lack_outlets: bool = False
+    misses_cars: bool = False
+    """Whether its place or path has been found to be wrong."""
+    may_follow_loads: bool = False
+    """Whether loads can have mimicked the cars that it has followed."""
+    building_shows_watts: bool = False
+    """Proves the unit of a meter that does not include the outlets."""
     imports_at_night: bool = False
     """Proves the direction of a meter that does not include the outlets."""
 
@@ -51,20 +57,33 @@ class SavedDirection:
         if self._saved.meter == self._meter:
             self._check.has_large_roof = self._saved.has_large_roof
             self._size.has_shown_power |= self._saved.has_shown_power or self._saved.follows_cars
-            self._size.has_shown_watts |= self._saved.has_shown_watts or self._saved.follows_cars
+            if self._counts_outlets:
+                self._size.has_shown_watts |= (
+                    self._saved.has_shown_watts or self._saved.follows_cars
+                )
+            else:
+                self._size.has_shown_watts |= self._saved.building_shows_watts
             if self._saved.follows_cars if self._counts_outlets else self._saved.imports_at_night:
                 self._check.score = FOLLOWS
                 self._placement.score = SHOWS_CARS
             if self._saved.may_lack_outlets:
                 self._placement.score = LACKS_CARS
+            if self._saved.misses_cars:
+                self._placement.restore_fault()
+            is_placed = self._placement.score > UNTESTED
+            self._placement.is_confirmed = is_placed and not self._saved.may_follow_loads
 
     async def save(self) -> None:
         """Save the knowledge if it has changed."""
+        follows_cars = self._counts_outlets and self._check.score == FOLLOWS
         known = _Knowledge(
             self._meter,
-            follows_cars=self._counts_outlets and self._check.score == FOLLOWS,
+            follows_cars=follows_cars,
+            may_follow_loads=follows_cars and not self._placement.is_confirmed,
+            building_shows_watts=not self._counts_outlets and self._size.has_shown_watts,
             imports_at_night=not self._counts_outlets and self._check.score == FOLLOWS,
             may_lack_outlets=self._placement.score < UNTESTED,
+            misses_cars=self._placement.is_faulty,
             has_large_roof=self._check.has_large_roof,
             has_shown_power=self._size.has_shown_power,
             has_shown_watts=self._size.has_shown_watts,

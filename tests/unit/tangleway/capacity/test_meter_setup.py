@@ -174,11 +174,14 @@ async def test_meter_with_a_missing_phase_counts_as_silent():
         assert alert.endswith("the outlets get at most 4.2 kW together")
 
 
-async def test_low_readings_raise_no_alert_if_the_meter_excludes_the_outlets():
-    async with running(counts_outlets=False) as site:
+async def test_meter_without_the_outlets_may_show_a_few_watts_once_it_has_shown_a_load():
+    journal = MemoryJournal()
+    async with running(counts_outlets=False, journal=journal) as site:
+        await site.send(400)
+    async with running(counts_outlets=False, journal=journal) as site:
         site.cars_w = 11_000
         await site.send(45, for_s=360)
-        assert site.meter.fault == ""
+        assert (site.meter.fault, site.capacity.power_w()) == ("", 17_250 - 45)
 
 
 async def test_time_without_readings_does_not_count_toward_the_low_reading_alert():

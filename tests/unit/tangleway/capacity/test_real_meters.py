@@ -94,6 +94,15 @@ async def house(building_a, **keys):
         await end_tasks(running)
 
 
+async def let_meter_show_a_charge(site):
+    """Start and stop the car once, so that the site need not test the meter."""
+    wants_a = site.wants_a
+    for site.wants_a in (0, 10, 0):
+        await site.run_for(160)
+    site.wants_a = wants_a
+    site.cars_a.clear()
+
+
 @pytest.mark.parametrize("shown", [PhasePowers, sum], ids=["phases", "a plain number"])
 @pytest.mark.parametrize("lag_s", [0, 60])
 async def test_overload_lowers_the_cars_limit_once_and_it_is_restored_two_minutes_after_it_ends(
@@ -101,6 +110,7 @@ async def test_overload_lowers_the_cars_limit_once_and_it_is_restored_two_minute
 ):
     async with house(8.5) as site:
         site.shown, site.lag_s, site.wants_a = shown, lag_s, 32
+        await let_meter_show_a_charge(site)
         await site.run_for(200)
         site.building_a = 14.5
         await site.run_for(lag_s + STEP_S)
@@ -135,6 +145,7 @@ async def test_limit_is_recomputed_not_restored_after_the_meter_was_silent():
 async def test_a_frozen_meter_counts_as_silent(noise_w, first_a, then_a):
     async with house(12, silent_w=1_000) as site:
         site.noise_w, site.wants_a = noise_w, first_a
+        await let_meter_show_a_charge(site)
         await site.run_for(200)
         frozen = PhasePowers([round(VOLTS * (12 + first_a)) + noise_w * 2] * 3)
         site.shown, site.wants_a = lambda _: frozen, then_a
@@ -173,6 +184,7 @@ async def test_healthy_meter_with_repeating_values_is_not_treated_as_frozen(habi
         ways = {"constant load": PhasePowers, "home battery": lambda _: PhasePowers(BALANCED_W)}
         site.noise_w, site.shown = 0, ways.get(habit, when_due)
         site.lag_s = 60 * (habit != "only changes")
+        await let_meter_show_a_charge(site)
         await site.run_for(200)
         site.wants_a = 16
         await site.run_for(900)
@@ -299,9 +311,9 @@ async def test_meter_that_lacks_the_outlets_is_reported_and_overloads_only_once(
         site.shown, site.wants_a = without_car(site), 20
         await site.run_for(60)
         site.building_a = 14.5
-        await site.run_for(600)
+        await site.run_for(800)
         assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 120
-        assert site.car_a == 10
+        assert site.car_a == 0
         assert "`counts_outlets = false`" in site.meter.fault
 
     async with house(4.5, journal=journal) as site:
@@ -311,7 +323,82 @@ async def test_meter_that_lacks_the_outlets_is_reported_and_overloads_only_once(
         site.shown, site.wants_a = without_car(site), 20
         await site.run_for(600)
         assert max(site.fuse_a) <= 25
-        assert site.car_a == 10
+        assert (set(site.cars_a), site.meter.fault != "") == ({0, 6}, True)
+
+        site.shown = PhasePowers  # Its clamps have been moved.
+        await site.run_for(900)
+        assert (site.car_a, site.meter.fault) == (10, "")
+
+
+async def test_load_that_starts_with_the_car_does_not_hide_that_the_meter_lacks_the_outlets():
+    async with house(2) as site:
+        site.shown = without_car(site)
+        await site.run_for(200)
+        site.building_a, site.wants_a = 18, 16
+        await site.run_for(900)
+        assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 330
+        assert "`counts_outlets = false`" in site.meter.fault
+
+
+async def test_step_that_confirms_a_new_meter_is_small_and_made_only_once():
+    journal = MemoryJournal()
+    for lowered_s in (15, 0):
+        async with house(3, journal=journal) as site:
+            await site.run_for(200)
+            site.wants_a = 16
+            await site.run_for(900)
+            assert [each for each in site.cars_a[40:] if each < 16] == [13] * (lowered_s // STEP_S)
+
+
+OTHER_POWERS = {
+    "one phase": lambda phases_w: phases_w[0],
+    "one leg": lambda phases_w: sum(phases_w) / 2,
+    "a heat pump": lambda phases_w: 2_000 + phases_w[0] % 19,
+    "an unused channel": lambda phases_w: phases_w[0] % 19 / 10,
+}
+
+
+@pytest.mark.parametrize("name", OTHER_POWERS)
+async def test_path_of_another_power_overloads_only_for_minutes_and_is_reported(name):
+    async with house(14.5) as site:
+        site.shown = lambda _: 0.9 if name == "an unused channel" else 500
+        await site.run_for(STEP_S)
+        site.shown = OTHER_POWERS[name]
+        await site.run_for(200)
+        site.wants_a = 16
+        await site.run_for(1_800)
+        assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 240
+        assert "`path`" in site.meter.fault
+
+
+async def test_meter_in_amperes_that_excludes_the_outlets_causes_no_overload():
+    journal = MemoryJournal()
+    for _ in range(2):
+        async with house(14.5, counts_outlets=False, journal=journal) as site:
+            site.shown = lambda phases_w: PhasePowers([w / VOLTS - site.car_a for w in phases_w])
+            site.wants_a = 16
+            await site.run_for(300)
+            assert (site.car_a, max(site.fuse_a) <= 25) == (9, True)
+
+
+@pytest.mark.parametrize("factor", [0, 0.001], ids=["zeros", "kilowatts"])
+async def test_car_tests_the_unit_in_a_full_building_only_until_the_meter_has_measured_it(factor):
+    async with house(24) as site:
+        site.shown = lambda phases_w: factor * sum(phases_w)
+        await site.run_for(60)
+        site.wants_a = 16
+        await site.run_for(600)
+        assert 0 < sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 30
+        assert "`unit`" in site.meter.fault
+
+
+async def test_late_meter_of_a_quiet_building_proves_its_unit_after_the_trial_has_ended():
+    async with house(0.15) as site:
+        site.shown, site.lag_s = sum, 60
+        await site.run_for(100)
+        site.wants_a = 16
+        await site.run_for(200)
+        assert (site.car_a, site.meter.fault) == (16, "")
 
 
 @pytest.mark.parametrize("shown", [PhasePowers, lambda volts: volts[0]], ids=["three", "one"])
@@ -319,7 +406,7 @@ async def test_path_of_a_voltage_leaves_the_cars_silent_w_and_is_reported(shown)
     async with house(14.5, silent_w=1_000) as site:
         site.shown = lambda phases_w: shown([VOLTS + each % 19 / 10 for each in phases_w])
         site.wants_a = 20
-        await site.run_for(600)
+        await site.run_for(550)
         assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 150
         assert site.capacity.power_w() == 1_000
         assert "`path`" in site.meter.fault
@@ -327,6 +414,7 @@ async def test_path_of_a_voltage_leaves_the_cars_silent_w_and_is_reported(shown)
 
 async def test_outages_of_a_charging_station_are_not_steps_that_the_meter_has_ignored():
     async with house(3) as site:
+        await let_meter_show_a_charge(site)
         await site.run_for(200)
         site.wants_a, site.noise_w = 16, 20
         for site.is_offline in (False, True) * 3:
@@ -356,6 +444,7 @@ async def test_load_that_hides_a_cars_start_costs_one_short_reduction_and_raises
 async def test_second_rise_of_the_load_is_followed_within_the_meters_learned_delay(lag_s):
     async with house(2.5) as site:
         site.lag_s = lag_s
+        await let_meter_show_a_charge(site)
         await site.run_for(200)
         site.wants_a = 20
         await site.run_for(200)
@@ -420,6 +509,21 @@ def test_start_that_only_the_buildings_meter_has_shown_is_not_the_buildings_load
     one, both = draw(10), draw(10, 10)
     rows = (14, one, one), (14, one, both), (shown_a, one, both), (31, one, both)
     assert limit_after_a(*rows) == limit_a
+
+
+def test_value_from_before_a_cars_start_is_the_buildings_load_alone():
+    free = FreePower(25 * A)
+    for at_s, grid_a, car_a in ((0, 5, 0), (5, 5, 0), (30, 5, 16), (60, 17, 16)):
+        free.add(at_s, [grid_a * A], OutletReading.of(car_a * A), shown_until_s=at_s - 60)
+    assert free.limit_w == 8 * A
+
+
+def test_car_without_currents_counts_as_single_phase_behind_a_meter_that_gives_only_a_sum():
+    outlets = OutletReading(SiteDraw((CarDraw(16 * VOLTS, (1, 2, 3)),)), draw(16))
+    free = FreePower(25 * A)
+    for at_s, building_a in ((0, 5), (5, 17)):
+        free.add(at_s, [building_a * A + 16 * VOLTS], outlets)
+    assert free.limit_w == 8 * A
 
 
 def test_tiny_excess_in_a_value_from_before_a_reduction_does_not_stop_the_cars():
