@@ -90,7 +90,8 @@ class PlacementCheck:
     def restore_fault(self) -> None:
         """Count the meter as faulty until it shows a step."""
         self.score = LACKS_CARS
-        self.missed_steps = self._ignored_steps = FAULTY_MISSES
+        self.missed_steps = FAULTY_MISSES
+        self._ignored_steps = FAULTY_MISSES
 
     def add_base_load(self) -> None:
         """Count a value that is only the base load, although cars charge."""
@@ -102,7 +103,8 @@ class PlacementCheck:
         """Count the meter's response to one step."""
         if response in {Response.SHOWN, Response.LIKELY}:
             self.score = min(SHOWS_CARS, self.score + 1) or 1
-            self.missed_steps = self._ignored_steps = 0
+            self.missed_steps = 0
+            self._ignored_steps = 0
             if response is Response.SHOWN:
                 self._shown_steps += 1
                 self.is_confirmed |= self._shown_steps >= CONFIRMING_STEPS
