@@ -208,12 +208,10 @@ class Garage:
                 if is_there and stay.comes - 0.05 <= began <= stay.leaves:
                     outcome.paid += (entry.paid - sale.credited) / TOKEN
                     outcome.billed_kwh += entry.quantity / 1000
-                    if sale.is_trial_waived:  # Its bill is mostly an advance.
-                        outcome.waived_trials += 1
-                        price = running_cost(sale.terms, sale.bill)
+                    outcome.waived_trials += int(sale.is_trial_waived)
+                    if sale.is_trial_waived or sale.gap is not None:
+                        price = running_cost(sale.terms, sale.bill)  # without its advance
                         outcome.given += (price - entry.paid + sale.credited) / TOKEN
-                    elif sale.gap is not None:
-                        outcome.given += (sale.bill.total - entry.paid + sale.credited) / TOKEN
                     outcome.billed_idle_h += sale.bill.usage.idle_s / 3600
                     outcome.is_open |= not entry.ended
                     outcome.has_used_up_amount |= entry.paid >= 0.99 * sale.terms.limits.amount_max

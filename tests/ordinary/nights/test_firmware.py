@@ -31,3 +31,12 @@ def test_idle_car_that_cannot_go_below_6_a_is_paused_for_a_car_at_a_microocpp_st
     habits = {1: ("least_6a",), 2: ("microocpp",)}
     night = Night(stays, outlets=2, outlet_a=32, habits=habits, forgets_limits=True)
     assert failures(night, play(night)) == []
+
+
+def test_agents_small_charge_at_microocpp_is_billed_in_full_after_a_site_restart():
+    stay = Stay(1, "agent", 17.1, 18.1, 3.2, ready=32, every_s=60)
+    night = Night([stay], [Outage(17.7, "restart", 1)], habits={1: ("microocpp",)})
+    night.forgets_limits = True
+    night.outlets = 3
+    outcomes = play(night)
+    assert (failures(night, outcomes), outcomes[stay].given) == ([], pytest.approx(0, abs=0.001))
