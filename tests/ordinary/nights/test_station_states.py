@@ -64,8 +64,8 @@ def test_station_fault_is_shown_after_a_site_restart_until_station_or_staff_clea
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
-def test_fault_that_ends_while_the_site_is_down_is_cleared_although_no_state_is_reported(driver):
-    habits = dict.fromkeys((1, 2), ("quiet_states",))
+def test_changes_while_the_site_is_down_are_found_although_no_state_is_reported(driver):
+    habits = dict.fromkeys((1, 2, 3), ("quiet_states",))
 
     async def observe(garage):
         await garage.until(20.01)
@@ -76,12 +76,14 @@ def test_fault_that_ends_while_the_site_is_down_is_cleared_although_no_state_is_
         await end_tasks(garage.kiosk_task, garage.seller_task)
         for each in stations:
             each.repair(1)
+        garage.bays[3].station.plug_in(1, 11_000)
         await restart(garage)
         return await rows(garage), [each.connectors[1].reservation for each in stations]
 
-    night = Night([Stay(2, "nobody", 20, 22, 5)], habits=habits, driver=driver)
+    stays = [Stay(2, "nobody", 20, 22, 5), Stay(3, "nobody", 21, 22, 5)]
+    night = Night(stays, habits=habits, driver=driver)
     after, reservations = watch(night, observe)
-    assert [each.state for each in after[:2]] == ["free", "plugged"]
+    assert [each.state for each in after[:3]] == ["free", "plugged", "plugged"]
     assert reservations == [None, None]
 
 
