@@ -180,7 +180,7 @@ class SiteEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     cost: int = 0
     """[base units]"""
     until_us: int = 0
-    """[µs since 1970]"""
+    """The end of a run, or of the time in which a row shows a sale's end. [µs since 1970]"""
 
 
 class SiteAlert(msgspec.Struct, frozen=True, kw_only=True):

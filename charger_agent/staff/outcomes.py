@@ -79,6 +79,8 @@ class OutletOutcomes:
         if event.at_us < self._counts_from_us.get(view.name, 0):
             return view
         if event.kind is SiteEventKind.SALE:
+            if 0 < event.until_us < now_us:
+                return view
             return replace(view, who=event.who, why=visible(staff_text(event.reason or event.text)))
         if event.code not in OF_DRIVER and now_us > event.at_us + PASSING_FAILURE_US:
             return view
@@ -103,6 +105,14 @@ def has_car_left(sale: DialogueState) -> bool:
     """Return whether a sale has ended because its cable was pulled."""
     may_have_stayed = sale.cause in {Cause.OTHER_CAR_CAME, Cause.REPLUG, Cause.NO_CABLE}
     return sale.stopped is StopReason.CABLE and not may_have_stayed
+
+
+def shown_until_us(sale: DialogueState, *, now_us: int) -> int:
+    """Return until when a row shows a sale's end; 0 for as long as its cable is in.
+
+    After an outage, that cable may be the next car's. [µs since 1970]
+    """
+    return now_us + PASSING_FAILURE_US if sale.cause is Cause.OTHER_CAR_CAME else 0
 
 
 def ending_text(sale: DialogueState, purchase: KioskPurchase | None) -> str:
