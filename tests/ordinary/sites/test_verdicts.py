@@ -41,8 +41,18 @@ def test_judge_lets_a_car_be_full_sooner_but_still_notices_a_failure_there(text,
     assert len([*differences(site("own", Stay(1, 0)), look, HEALTHY)]) == count
 
 
+@pytest.mark.parametrize(("more_a", "count"), [(-1.5, 0), (0, 1)])
+def test_judge_lets_a_row_name_the_car_only_if_that_draws_less_than_its_offer(more_a, count):
+    look = HEALTHY._replace(rows={1: Row(10_350, "charging, 10 of 11 kW: the car takes no more")})
+    assert len([*differences(site("own", Stay(1, 0, more_a=more_a)), look, HEALTHY)]) == count
+
+
+TWINS = (770145, 770188, 770063, 770005, 770027, 770002, 853078)
+TWINS += (860047, 860076, 860077, 860079, 860080, 860085, 860088, 860128)
+
+
 @pytest.mark.heavy
-@pytest.mark.seeds(*slow_after(2, (770145, 770188, 770063, 770005, 770027, 770002)))
+@pytest.mark.seeds(*slow_after(2, TWINS))
 def test_site_equals_its_twin_ten_minutes_after_its_last_trouble(seed):
     _, found = played_with_twin(plan_of("sites", seed), play)
     assert outcome(found) in {"right", "accepted"}, found

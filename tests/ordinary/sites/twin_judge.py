@@ -22,7 +22,7 @@ ESTIMATE = re.compile("about [0-9]|is an estimate")
 
 OF_SHARING = re.compile(
     r"(charging|waiting|resting), ((about )?# of # kW: |waits its turn: )?"
-    r"(site limit( shared by # cars)?(, \w+ (charges )?first)?|station's maximum"
+    r"((site|phase) limit( shared by # cars)?(, \w+ (charges )?first)?|station's maximum"
     r"|the car (takes|took|has taken) no .*|the car had stopped charging.*"
     r"|the charger follows no limits.*|the power is an estimate.*)"
     r"(; outlet # is offline or follows no limit, and keeps its share)?"
@@ -49,7 +49,16 @@ def played_with_twin(plan, play):
     is_paid = partial(_is_paid, plan=plan, record=record, look=look, excused=excused)
     unpaid = [each for each in plan.stays if not is_paid(each)]
     twin = twin_look(plan, play, unpaid=unpaid)
+    look = look._replace(sale_pages=_pages_without_waiver(plan, record, look))
     return record, [*found, *differences(plan, look, twin, excused=excused)]
+
+
+def _pages_without_waiver(plan, record, look):
+    """Leave out a driver who waits while the car charges on a purchase with a doubtful gap."""
+    gone = (it for it in plan.stays if it.leaves_s)
+    waived = {it.outlet for it in gone if WAIVER.search(record.visits[it].last_page)}
+    pages = look.sale_pages.items()
+    return {it: page for it, page in pages if not (it in waived and "was quicker" in page)}
 
 
 def _is_paid(stay, plan, record, *, look, excused):
@@ -93,7 +102,8 @@ def differences(plan, look, twin, *, excused=()):
         is_shared = all(OF_SHARING.fullmatch(_words(each.text)) for each in rows)
         is_same_text = _words(row.text) == _words(twins_row.text)
         is_same_power = abs(row.power_w - twins_row.power_w) <= POWER_OFF_A * plan.ampere_w
-        may_differ = is_shared and (has_other_shares or is_estimate)
+        is_borderline = is_same_power and _draws_less(plan, outlet, rows)
+        may_differ = is_shared and (has_other_shares or is_estimate or is_borderline)
         if not (may_differ or (is_same_text and is_same_power)):
             yield Failure("row outlasts its cause", outlet, f"{row} instead of {twins_row}")
 
@@ -103,6 +113,16 @@ def differences(plan, look, twin, *, excused=()):
         for page, twins_page in pages:
             if _words(page) != _words(twins_page):
                 yield Failure("page outlasts its cause", outlet, f"{page} instead of {twins_page}")
+
+
+def _draws_less(plan, outlet, rows):
+    """Return whether a row truly says that a car leaves some of its share.
+
+    A spare ampere can then decide whether the row names the car or the limit.
+    """
+    here = [each for each in plan.stays if each.outlet == outlet and not each.leaves_s]
+    is_said = any(each.text.endswith("kW: the car takes no more") for each in rows)
+    return is_said and any(each.more_a < 0 or each.more_percent < 0 for each in here)
 
 
 def _with_learned_quirk(plan):

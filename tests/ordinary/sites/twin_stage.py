@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock, patch
 
 from tests.ordinary.sites.record import Row
 from tests.ordinary.sites.stage import Stage, until
+from tests.ordinary.sites.swaps import REPLUG_S, REPORTS_S
 from tests.visits.phone import Phone
 
 HEALS_S = 600
@@ -76,9 +77,17 @@ async def _page(phone):
     return await phone.open() if phone.text else ""  # Its driver may never have got one.
 
 
+def _unpaid(plan, stay):
+    """Return a stay without a purchase; it comes too late to pass for the previous car's replug."""
+    earlier = (it for it in plan.stays if it.outlet == stay.outlet and it.comes_s < stay.comes_s)
+    free_s = max((it.leaves_s + REPLUG_S + REPORTS_S for it in earlier), default=0)
+    comes_s = stay.comes_s if stay.leaves_s else max(stay.comes_s, free_s)
+    return replace(stay, pays=False, comes_s=comes_s)
+
+
 def twin_look(plan, play, *, unpaid):
     """Return the `Look` of a plan without its troubles, in which some stays are not paid for."""
-    stays = [replace(each, pays=False) if each in unpaid else each for each in plan.stays]
+    stays = [_unpaid(plan, each) if each in unpaid else each for each in plan.stays]
     at_s = healed_s(plan)
     twin = replace(plan, stays=stays, troubles=[], story_s=at_s, heals_s=0)
     later_steps = dict.fromkeys(("_take_stock", "_try_outlets", "_settle"), AsyncMock())
