@@ -48,7 +48,7 @@ def test_judge_lets_a_row_name_the_car_only_if_that_draws_less_than_its_offer(mo
 
 
 TWINS = (770145, 770188, 770063, 770005, 770027, 770002, 853078)
-TWINS += (860047, 860076, 860077, 860079, 860080, 860085, 860088, 860128)
+TWINS += (860047, 860076, 860077, 860079, 860080, 860085, 860088, 860128, 860185)
 
 
 @pytest.mark.heavy

@@ -29,6 +29,8 @@ OF_SHARING = re.compile(
 )
 """The rows that only say how the power is shared."""
 
+UNAPPLIED = "station has not applied its limit"
+
 OF_DEVICES = {"phases-unknown", "phases-wrong", "station-without-limits", "station-loses-limits"}
 """The alerts about what the site learns while a car charges."""
 
@@ -49,8 +51,19 @@ def played_with_twin(plan, play):
     is_paid = partial(_is_paid, plan=plan, record=record, look=look, excused=excused)
     unpaid = [each for each in plan.stays if not is_paid(each)]
     twin = twin_look(plan, play, unpaid=unpaid)
-    look = look._replace(sale_pages=_pages_without_waiver(plan, record, look))
+    look = look._replace(
+        rows={it: _settled(plan, record, it, row) for it, row in look.rows.items()},
+        sale_pages=_pages_without_waiver(plan, record, look),
+    )
     return record, [*found, *differences(plan, look, twin, excused=excused)]
+
+
+def _settled(plan, record, outlet, row):
+    """Return a row without the note that a limit is not applied yet, if one is truly under way."""
+    late_s = plan.devices[outlet].delay_s + plan.age_s(outlet)
+    if any(abs(each - healed_s(plan)) < late_s for each in record.traces[outlet].changes_s):
+        return row._replace(text=row.text.replace(UNAPPLIED, "site limit"))
+    return row
 
 
 def _pages_without_waiver(plan, record, look):
@@ -95,7 +108,8 @@ def differences(plan, look, twin, *, excused=()):
             if (about, kind) not in others and about not in skipped and kind not in ignored:
                 yield Failure(f"alert {cause}", 0, f"{about}: {text}")
 
-    has_other_shares = _has_other_shares(plan, look, twin)
+    # An excused car gets a share at each new try, but has no purchase in the twin.
+    has_other_shares = bool(excused) or _has_other_shares(plan, look, twin)
     for outlet in sorted(plan.devices.keys() - {*excused, *learned}):
         row, twins_row = rows = look.rows[outlet], twin.rows[outlet]
         is_estimate = any(ESTIMATE.search(each.text) for each in rows)
