@@ -131,13 +131,15 @@ async def test_car_without_a_charging_signal_keeps_its_own_cable(road, percent_o
 
 @pytest.mark.heavy
 @trip
-async def test_car_whose_source_has_repeated_an_old_state_of_charge_returns_to_its_cable(road):
+async def test_car_whose_source_has_repeated_an_old_state_of_charge_returns_for_good(road):
     percents = [40]
     anna = await without_charging_signal(road, lambda _: percents[-1])
     await wait(35 * MINUTE)
     assert not anna.is_charging()
     percents.append(48)
     await anna.until(anna.is_charging, within_s=11 * MINUTE)
+    await wait(35 * MINUTE)
+    assert anna.is_charging()
 
 
 @trip
