@@ -147,7 +147,13 @@ def test_paid_car_charges_once_a_station_with_a_stuck_message_queue_recovers(dri
     outage = Trouble("link down", 1, 13, for_s, variant=True)
     plan = site(driver, Stay(1, 0), troubles=[outage], site_a=32, for_s=60, habits=habits)
     record = played_rightly(plan)
-    assert (record.traces[1].power_w(for_s + 60), record.unsold_wh[1]) == (FULL_W, 0)
+    trace, (visit,) = record.traces[1], record.visits.values()
+    assert trace.power_w(for_s + 60) == FULL_W
+    if for_s < 15 * 60:
+        assert record.unsold_wh[1] == 0
+    else:  # The gap is doubtful, so the driver pays for nothing after its start.
+        all_wh = trace.energy_wh(visit.unplugged_s)
+        assert (visit.paid, record.unsold_wh[1]) == (0, pytest.approx(all_wh, abs=5))
 
 
 def test_paid_car_charges_although_its_start_event_names_no_evse_after_a_power_cut(monkeypatch):
