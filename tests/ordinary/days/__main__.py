@@ -40,6 +40,7 @@ def show_rates(found):
     words = ("right", "empty", "accepted", "wrong")
     say(", ".join(f"{sum(word in each for each in outcomes)} {word}" for word in words))
     say(f"losses beyond the threat model: {sum(not each.is_loss_accepted for each in every)}")
+    say(f"visits that cost a cent or more too much: {sum(each.lost >= 0.01 for each in every)}")
     say(f"largest loss: {max((each.lost for each in every), default=0):.2f}")
 
     by_cause = defaultdict(list)
