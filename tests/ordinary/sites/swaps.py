@@ -44,11 +44,11 @@ def accepted_swap(plan, record, stay):
     return None
 
 
-def is_replug(record, stay):
+def is_replug(record, stay, *, within_s=REPLUG_S):
     """Return whether the next car came so soon that it looks like a second try with the cable."""
     visit, came_s = record.visits[stay], next_car_s(record, stay)
     got_wh = record.traces[stay.outlet].between_wh(visit.plugged_s, visit.unplugged_s)
-    return came_s is not None and got_wh < 1 and came_s <= stay.leaves_s + REPLUG_S
+    return came_s is not None and got_wh < 1 and came_s <= stay.leaves_s + within_s
 
 
 def _has_next_driver_tried(record, stay):
@@ -82,7 +82,8 @@ def may_be_doubtful(plan, record, stay):
         for at_s in tries_s
     )
     is_long = sum(each.for_s + NOTICED_S / 2 for each in troubles) > UNWATCHED_S
-    return is_tried or is_long or is_replug(record, stay)
+    # The site counts the time for a replug from when it has noticed the pulled cable.
+    return is_tried or is_long or is_replug(record, stay, within_s=REPLUG_S + REPORTS_S)
 
 
 def next_car_s(record, stay):
