@@ -110,6 +110,23 @@ def test_unguarded_outlet_does_not_start_beside_a_stuck_one_but_is_not_paused_fo
     assert amperes(40, [unguarded(limit_a)], fixed_w={"b": 100}) == expected
 
 
+@pytest.mark.parametrize(("site_a", "others"), [(16, 3), (25, 5), (32, 7)])
+def test_unguarded_outlet_gets_its_turns_although_those_of_the_others_overlap(site_a, others):
+    names = tuple(map(str, range(others + 1)))
+    limits = SiteLimits(power=SharedLimit(power_w=10 * site_a, outlets=names))
+    claims, served_s = {}, {}
+    for now_s in range(0, 8 * 3_600, 100):
+        if now_s % 600 == 0 and len(claims) < len(names):
+            name = names[len(claims)]
+            claims[name] = car(0, NOW_S - now_s, most_w=160, unguarded_w=0 if claims else 160)
+            served_s[name] = now_s
+        for name, share_w in allocate(claims, limits, now_s).items():
+            claims[name].grant(share_w, now_s)
+            if share_w:
+                served_s[name] = now_s
+        assert now_s - min(served_s.values()) < 2.5 * 3_600
+
+
 @pytest.mark.parametrize(("is_idle", "usable_w"), [(True, [0, 4_140]), (False, [4_139, 4_140])])
 def test_waking_an_idle_car_takes_at_least_4140_w_even_at_an_outlet_without_a_minimum(
     is_idle, usable_w
