@@ -7,6 +7,7 @@ import pytest
 
 from charger_agent.drivers.ocpp.states.fault_texts import FAULTS
 from charger_agent.staff import SiteCommand, site_socket
+from ledger_core import TOKEN
 from tangleway.lab.fakes.ocpp16 import FAULTS as ERROR_CODES
 from tangleway.runtime import end_tasks
 from tangleway.runtime.links import ask_agent_async
@@ -85,6 +86,22 @@ def test_changes_while_the_site_is_down_are_found_although_no_state_is_reported(
     after, reservations = watch(night, observe)
     assert [each.state for each in after[:3]] == ["free", "plugged", "plugged"]
     assert reservations == [None, None]
+
+
+def test_cable_that_only_a_reservation_has_shown_may_have_used_its_only_start():
+    async def observe(garage):
+        await garage.site.town.grant("driver", 50 * TOKEN)
+        await garage.until(20.02)
+        await garage.buy("driver", 1, for_s=60)
+        await restart(garage)
+        await rows(garage)
+        await garage.buy("driver", 1, for_s=60)
+        await rows(garage)
+        return [each.text for each in (await garage.ask()).alerts]
+
+    night = Night([Stay(1, "nobody", 20, 23, 30)], habits={1: ("quiet_states", "starts_once")})
+    (alert,) = watch(night, observe)
+    assert "once for each cable" in alert
 
 
 def test_a_fault_of_the_whole_station_raises_an_alert_until_it_ends():
