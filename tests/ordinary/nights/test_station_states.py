@@ -104,6 +104,16 @@ def test_cable_that_only_a_reservation_has_shown_may_have_used_its_only_start():
     assert "once for each cable" in alert
 
 
+def test_only_car_at_a_forgetful_station_gets_what_is_free_and_its_row_names_the_limit():
+    async def observe(garage):
+        await garage.until(20.02)
+        return (await rows(garage))[0]
+
+    stays = [Stay(1, "member", 20, 30, 60, amperes=32)]
+    row = watch(Night(stays, site_a=20, outlet_a=32, habits={1: ("no_default",)}), observe)
+    assert (row.power_w, row.why) == (13_800, "13.8 of 22 kW: site limit")
+
+
 def test_a_fault_of_the_whole_station_raises_an_alert_until_it_ends():
     async def observe(garage):
         await garage.until(20.01)

@@ -76,6 +76,7 @@ CASES = {
     "an unguarded one waits, too": (36, [unguarded(), car(32, 10)], [0, 32]),
     "and gets its turn": (36, [unguarded(), car(32, 4_000)], [32, 0]),
     "one that never fits charges alone": (20, [unguarded(20, 10), car()], [20, 0]),
+    "within the limit, even without a neighbour": (20, [unguarded()], [20]),
 }
 
 
