@@ -109,7 +109,8 @@ def differences(plan, look, twin, *, excused=()):
                 yield Failure(f"alert {cause}", 0, f"{about}: {text}")
 
     # An excused car gets a share at each new try, but has no purchase in the twin.
-    has_other_shares = bool(excused) or _has_other_shares(plan, look, twin)
+    is_retried = any(_is_running(look.sale_pages.get(it, "")) for it in excused)
+    has_other_shares = is_retried or _has_other_shares(plan, look, twin)
     for outlet in sorted(plan.devices.keys() - {*excused, *learned}):
         row, twins_row = rows = look.rows[outlet], twin.rows[outlet]
         is_estimate = any(ESTIMATE.search(each.text) for each in rows)
