@@ -91,6 +91,7 @@ class StepWatch:
         self._next: GridValue | None = None  # the first value with the cars' present power
         self._first: GridValue | None = None
         self._skipped_until_s = -math.inf
+        self._tested_at_s = -math.inf
         self.has_moved = False
         """Whether the meter has shown any load that comes or goes, as a voltage would not."""
         self.delay = MeterDelay()
@@ -130,6 +131,10 @@ class StepWatch:
         """Ignore the steps around a time at which the outlets' meters miss a car."""
         self._steps.clear()
         self._skipped_until_s = at_s + OUTLET_DELAY_S
+
+    def expect_test(self, at_s: float) -> None:
+        """Note when the site lowers steady cars: no earlier value can have hidden that step."""
+        self._tested_at_s = at_s
 
     def _follow_cars(self, value: GridValue) -> None:
         if self._next is None or abs(value.cars_w - self._next.cars_w) > STEADY_W:
@@ -204,7 +209,7 @@ class StepWatch:
                 yield before, after
 
     def _response_to_missing(self, step: CarStep) -> Response:
-        if any(map(is_balanced, self._values)):
+        if any(is_balanced(each) for each in self._values if each.at_s >= self._tested_at_s):
             return Response.BALANCED
         if self._steps or step.is_soon:  # A slow meter may have missed it between two values.
             return Response.UNCLEAR
