@@ -30,6 +30,7 @@ class SourceLooks:
         """The longest time between two looks. [s]"""
         self.heard_us = 0
         """When the source has last sent news of cable or battery."""
+        self.first_heard_us = 0
         self.gap_began_us = 0
         """The last look before the latest gap that is over."""
         self.gap_ended_us = 0
@@ -79,6 +80,7 @@ class SourceLooks:
             self._repeats = 0
         self._known_before_us = self.known_us(now_us)
         self.heard_us = now_us
+        self.first_heard_us = self.first_heard_us or now_us
         return True
 
     def record_cable(self, now_us: int, *, is_repeated: bool) -> None:

@@ -248,6 +248,17 @@ class PlaceAccess:
         """Return whether a place has a car that was served, and does not count as a buyer's."""
         return self._car_at(name, buyer) in {_Car.OTHERS, _Car.CLAIMED}
 
+    def note_disowned(self, name: str, buyer: bytes) -> None:
+        """Record that a place's car is not its buyer's; that is saved with the end of the bill."""
+        if (car := self._cars.get(name)) is not None:
+            accounts = (*car.disowned_by, buyer.hex())[-ACCOUNTS_MAX:]
+            self._cars[name] = msgspec.structs.replace(car, disowned_by=accounts)
+
+    def was_only_tried(self, name: str) -> bool:
+        """Return whether a place's car was served, but each of its payers has disowned it."""
+        car = self._cars.get(name)
+        return car is not None and {car.payer, *car.purchases} <= set(car.disowned_by)
+
     def has_car_of(self, name: str, buyer: bytes) -> bool:
         """Return whether a buyer is the latest payer of the car at a place."""
         car = self._cars.get(name)
@@ -524,6 +535,8 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The end of that payer's claim; None if it lasts until the car leaves. [µs since 1970]"""
     purchases: dict[str, CarPurchases] = {}
     """The ended sales by account, hexadecimal; empty if another car may have come since."""
+    disowned_by: tuple[str, ...] = ()
+    """The accounts that have tried this car's cable in search of their own, hexadecimal."""
     register: CarRegister | None = None
     """What the device has counted for this car, if it can tell cars apart."""
     last_bill: LastBill | None = None

@@ -5,8 +5,17 @@ from dataclasses import replace
 
 import pytest
 
-from tests.ordinary.days.judge import Bill, Outcome, TollOutcome, crashed_visits, visits
-from tests.ordinary.days.plan import CarPlan, Day, Gap, VisitorPlan, generated_day
+from tests.cars.road import KWH_PRICE
+from tests.ordinary.days.judge import (
+    FREE_TRIAL_WH,
+    TRY_S,
+    Bill,
+    Outcome,
+    TollOutcome,
+    crashed_visits,
+    visits,
+)
+from tests.ordinary.days.plan import POWER_W, CarPlan, Day, Gap, VisitorPlan, generated_day
 from tests.ordinary.days.stage import play
 from tests.support.shares import slow_after
 
@@ -172,3 +181,25 @@ def test_three_cars_with_swapped_cables_reach_their_targets_and_pay_only_for_a_l
     charges = [each for each in visits(day, outcomes) if each.service == "charge"]
     assert [each.outcome for each in charges] == ["right"] * 3
     assert [each.car for each in charges if each.lost] == ["ben"]
+
+
+@pytest.mark.parametrize("seed", slow_after(1, (861017, 861012)))
+def test_car_whose_source_is_back_prefers_a_cable_that_was_only_tried_to_a_bought_one(seed):
+    day = generated_day(seed)
+    assert [each for each in visits(day, play(day)) if each.fault] == []
+
+
+def test_agent_that_restarts_while_its_source_is_silent_finds_the_cable_of_that_gap():
+    day = generated_day(861039)
+    charges = [each for each in visits(day, play(day)) if each.service == "charge"]
+    assert [each.outcome for each in charges] == ["right"] * 2
+
+
+def test_car_that_has_charged_elsewhere_leaves_a_strangers_cable_once_it_reports_the_end():
+    """The cable flows from 2,454 s, and the source reports the end of the charge at 7,704 s."""
+    ben = play(generated_day(861003))[1]
+    (bill,) = ben.bills
+    assert bill.is_disowned
+    assert bill.quantity <= POWER_W * (7_704 + TRY_S - 2_454) / 3_600
+    due = (bill.quantity - FREE_TRIAL_WH) / 1_000 * KWH_PRICE
+    assert ben.spent == pytest.approx(due, abs=0.01)
