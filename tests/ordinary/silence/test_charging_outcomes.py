@@ -102,5 +102,6 @@ def test_wallbox_that_falls_silent_before_it_has_reported_the_paid_car_raises_an
 def test_station_without_limits_raises_an_alert_only_after_a_car_has_waited_ten_minutes():
     run = sites.run(713069)
 
-    (wait,) = run.lasting
+    *_, wait = (each for each in run.outcomes if each.place == "2")  # Its turn came in between.
     assert 600 <= first(run, "car-held-up").at_s - wait.from_s < 720
+    assert run.silent == []
