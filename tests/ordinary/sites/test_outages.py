@@ -1,6 +1,7 @@
 """A driver who has paid and stays plugged in gets a charge after an outage, and a true page."""
 
 import re
+from unittest import mock
 
 import pytest
 
@@ -86,11 +87,14 @@ def test_paid_car_plugged_in_during_an_outage_is_charged(driver, paid_s, cable_s
 
         at.bay.unplug()
         await wait(40)
-        billed_wh = float(re.search(r"([\d.]+) kWh", await at.page())[1]) * 1_000
+        page = await at.page()
+        is_exact = at.plan.is_ocpp and paid_s + cable_s < 60  # Its start names the purchase.
+        is_waived = at.plan.is_ocpp and not is_exact  # Nothing proves the car after this gap.
+        assert ("Nothing was paid" in page) == is_waived, page
+        billed_wh = 0 if is_waived else float(re.search(r"([\d.]+) kWh", page)[1]) * 1_000
         unsold_wh = sum(
             it.energy_wh for it in (await at.staff_view()).events if it.kind == "unsold"
         )
-        is_exact = at.plan.is_ocpp and paid_s < 60  # Its start names the purchase.
         missing_wh = at.bay.cable.energy_wh - billed_wh - unsold_wh * (not is_exact)
         assert -10 <= missing_wh <= (10 if is_exact else METER_STEP_WH)
 
@@ -225,10 +229,14 @@ def test_go_e_that_loses_its_energy_counter_in_a_power_cut_resumes_and_bills_cor
 
 @pytest.mark.parametrize("kind", slow_after(1, ["link down", "site restart"]))
 def test_stop_in_the_app_of_a_go_e_ends_the_sale_although_the_site_has_missed_it(kind):
+    """The site crashes. In an orderly stop, it would itself switch off, with the app's key."""
+
     async def steps(at):
         await at.start_charge()
-        outage = at.site.beside(at.trouble(kind, 90))
-        await wait(20)
+        with mock.patch("charger_agent.drivers.goe.GoE._release_device"):
+            outage = at.site.beside(at.trouble(kind, 90))
+            await wait(20)
+        assert at.bay.fake._keys["frc"] == 0
         at.bay.fake._keys["frc"] = 1
         at.bay.changed()
         await outage
