@@ -130,8 +130,9 @@ class SliceOrder:
                 f" {time_text(signed.at_us)} UTC, did not arrive: {self._cause()}"
             )
 
+        # A retained annex can overtake the first slice. All that follows that slice is wanted.
         is_ahead = self.position is None or self.position.number <= signed.number
-        if is_ahead or (self._delivered and self._delivered.number >= signed.number):
+        if is_ahead or self._delivered is None or self._delivered.number >= signed.number:
             self.position = checked.position
         self._delivered = checked.position
         self.was_excluded = False

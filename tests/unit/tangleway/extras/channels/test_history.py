@@ -2,6 +2,7 @@
 
 import random
 import re
+from unittest import mock
 
 import pytest
 
@@ -58,6 +59,19 @@ async def test_reader_that_was_offline_catches_up_although_nothing_new_is_publis
         ear.link.find_again()
         await air.clock.advance(3)
     assert (ear.read, ear.told) == (list("1234"), [])
+
+
+async def test_reader_catches_up_if_a_retained_annex_has_overtaken_its_first_slice(air):
+    """In a burst, a link sends retained messages before those that wait."""
+    async with air.publisher():
+        with mock.patch.object(air.broker, "publish") as waiting:
+            await air.say(1)
+        await air.say(2, 3)
+        async with air.reader() as ear:
+            for call in waiting.call_args_list:
+                air.broker.publish(*call.args, retained=False)
+            await air.clock.advance(3)
+    assert (ear.read, ear.told) == (list("123"), [])
 
 
 async def test_reader_with_a_new_file_gets_the_whole_history_and_one_without_only_news(air):
