@@ -174,7 +174,9 @@ async def test_excerpt_has_the_receipt_that_a_killed_publisher_fetches_after_its
     assert summary.endswith("this is an excerpt; 1 of 1 slices on the ledger")
 
 
-@pytest.mark.parametrize(("pause_s", "keep"), slow_after(1, [(0, False), (25, True), (25, False)]))
+@pytest.mark.parametrize(
+    ("pause_s", "keep"), slow_after(2, [(0, False), (0, True), (25, True), (25, False)])
+)
 async def test_burst_of_odd_lines_reaches_a_late_pipe_or_its_gap_is_reported(bench, pause_s, keep):
     """A reader that its pipe blocks for that long is disconnected by the broker."""
     lines = [b"", b"\xff\0binary", b"x" * 32_768, *(b"%d" % number for number in range(20_000))]

@@ -17,7 +17,7 @@ from tangleway.extras.channels.publishing import (
     witnessed,
 )
 from tangleway.extras.channels.readers import ReaderFile
-from tangleway.extras.channels.running.connections import connect_to_broker
+from tangleway.extras.channels.running.connections import SILENCE_S, connect_to_broker
 from tangleway.extras.channels.running.terminal import CommandStop, print_notice
 from tangleway.extras.channels.sources import AT_ONCE, SourceMessage, messages_from
 from tangleway.node import LedgerClient
@@ -124,6 +124,7 @@ class _Feed:
         self._options = options
         self._stop = stop
         self._has_published = False
+        self._connects_by_s = asyncio.get_running_loop().time() + SILENCE_S
 
     async def run(self) -> None:
         """Publish everything, sign the last slice, and wait until it is sent."""
@@ -162,6 +163,11 @@ class _Feed:
         links = self._links
         return links.speaker is not None or (links.link is not None and links.link.is_up)
 
+    @property
+    def _is_in_outage(self) -> bool:
+        """Whether the broker is offline, and the first connection has had its time."""
+        return not self._is_online and asyncio.get_running_loop().time() > self._connects_by_s
+
     def _publish(self, content: bytes, topic: str) -> None:
         self._has_published = True
         self._apply_readers()
@@ -184,7 +190,7 @@ class _Feed:
 
     async def _pause(self) -> None:
         """Wait until all is sent, but not for an offline broker if that would lose more."""
-        while self._is_online or not (self._publisher.history or self._stop.event.is_set()):
+        while not (self._is_in_outage and (self._publisher.history or self._stop.event.is_set())):
             with suppress(TimeoutError):
                 async with asyncio.timeout(IDLE_S / 2):
                     await self._links.carrier.flush()
