@@ -8,6 +8,7 @@ from tangleway.basics.command_name import install_advice
 LIBRARIES = {
     "fast": ("numba", "llvmlite"),
     "kiosk": ("aiohttp", "babel", "jinja2", "markupsafe"),
+    "maps": ("osmium",),
     "modbus": ("pymodbus",),
     "notify": ("apprise",),
     "ocmf": ("pyocmf",),
