@@ -34,7 +34,6 @@ QUIRKS = {
     "takes_unlisted_limits": True,
     "least_a": 6,
     "takes_no_limits": True,
-    "refuses_whole_amperes": True,
     "starts_without_profile": True,
     "starts_once": True,
     "tells_few_keys": True,

@@ -22,6 +22,7 @@ RELEASES = {
     "a54fc366": "0.10.0",
     "00e2073c": "0.11.0",
     "ed52550f": "0.12.0",
+    "44cc46f3": "0.13.0",
 }
 """The version of each released commit, oldest first. The first four all call themselves 0.1.0."""
 

@@ -10,7 +10,6 @@ from base64 import b64decode
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from tangleway.settings.editing import change_settings
 from tests.integration.support.whole_site import owner_in, released_sources, wait_for
 from tests.released.alerts import reported
 from tests.released.releases import LAST_RELEASE, recorded
@@ -81,9 +80,6 @@ def test_status_shows_the_alerts_of_the_other_versions_charger_car_park_and_kios
             "name,badge,group,monthly limit\nAl,04A1B2C3,,x\n"
         )
         owner.start()
-        if viewer:  # A private ledger refuses it.
-            change_settings(owner.folder / "data/node.toml", {"public": True})
-            owner.restart()
         owner.do("gate close --reason resurfacing")
         wait_for(lambda: len(owner.ask("site show")["alerts"]) == 3, "three alerts")
 

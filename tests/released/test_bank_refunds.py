@@ -12,7 +12,11 @@ from tests.support.kiosk.stripe_account import Session
 from tests.support.kiosk.stripe_checkout import checkout_in_thread
 from tests.support.shares import slow_after
 
-RECORDED = {"00e2073c": (Decimal("8.50"), 14), "ed52550f": (Decimal("13.50"), 15)}
+RECORDED = {
+    "00e2073c": (Decimal("8.50"), 14),
+    "ed52550f": (Decimal("13.50"), 15),
+    "44cc46f3": (Decimal("13.50"), 15),
+}
 """The money in a recording's books, and its documents once everything is booked."""
 
 UNBOOKED = Decimal("4.40")
@@ -56,7 +60,7 @@ def owner(release, tmp_path, monkeypatch):
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("release", slow_after(2, newest_first("bank_refunds")))
+@pytest.mark.parametrize("release", slow_after(1, newest_first("bank_refunds")))
 def test_only_what_a_release_has_not_booked_is_booked_and_the_numbers_continue(owner, release):
     stripe, before = owner.stripe, owner.facts["sales"]
     _, unbooked, twice, _, lost, still_open, *_ = stripe.payments.values()

@@ -32,6 +32,7 @@ LISTED_BY_RELEASE = {
         "a54fc366",
         "00e2073c",
         "ed52550f",
+        "44cc46f3",
     )
 }
 """These releases have themselves saved an entry for staff."""

@@ -65,5 +65,4 @@ async def test_a_station_keeps_its_learned_quirks(name):
         await notes.note(key, bytes.fromhex(value))
     store = LearnedQuirksStore("CP1", notes=notes, log=get_logger())
     await store.load(DEVICE)
-    kept = {it: value for it, value in QUIRKS.items() if it != "refuses_whole_amperes"}
-    assert {quirk: getattr(store.known, quirk) for quirk in kept} == kept
+    assert {quirk: getattr(store.known, quirk) for quirk in QUIRKS} == QUIRKS

@@ -9,7 +9,9 @@ from tests.released.releases import recorded
 LEFT = recorded("meter_directions")
 """Recorded by `meter_directions.py` with each release."""
 
-UNTRUSTED = {name for name in LEFT if name.startswith("untested")} | {"one test at ed52550f"}
+UNTRUSTED = {name for name in LEFT if name.startswith(("untested", "one test"))} - {
+    "one test at 00e2073c"
+}
 """One test was enough for 0.11.0."""
 
 

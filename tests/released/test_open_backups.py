@@ -15,7 +15,7 @@ from tests.support.shares import slow_after
 PRICE = Decimal(9)
 """The recorded site's price of a kWh."""
 
-SAVED_WH = {"ed52550f": {"1": 31, "2": 15}}
+SAVED_WH = {"ed52550f": {"1": 31, "2": 15}, "44cc46f3": {"1": 30, "2": 14}}
 """The last reading of each outlet in a backup's journal. It lags behind the site's display."""
 
 OUTAGE_S = 60

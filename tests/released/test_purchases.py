@@ -47,7 +47,7 @@ def test_station_that_ignored_its_limits_stays_off_after_an_upgrade(name):
         court = await upgraded(name)
         before_wh = court.left.plug.delivered_wh
         async with court.open():
-            await court.town.clock.sleep(400)
+            await court.town.clock.sleep(200)  # After five minutes, the station is tried again.
             court.left.run()
             assert court.left.plug.delivered_wh == before_wh
             assert "drew more than the site had" in court.seller.overview.faults["left"]

@@ -14,6 +14,7 @@ from tests.integration.support.whole_site import owner_in, released_sources, wai
 from tests.released.releases import LAST_RELEASE
 from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, END_S
+from tests.support.shares import slow_after
 
 MEMBERS = "name,badge\nFirst,04A1B2C3\nSecond,9F00C1D2\n"
 
@@ -74,9 +75,16 @@ def sell_after_backup(owner, at_station):
     return first
 
 
-def test_restored_sale_costs_at_most_its_own_energy_and_the_rest_is_unsold(owner, at_station):
+@pytest.mark.parametrize("is_rollback", slow_after(1, [False, True]))
+def test_restored_sale_costs_at_most_its_own_energy_and_the_rest_is_unsold(
+    owner, at_station, tmp_path, is_rollback
+):
+    sources = released_sources(LAST_RELEASE, tmp_path / "released") if is_rollback else None
+    owner.sources = sources
     true = sell_after_backup(owner, at_station)
+    owner.sources = None
     owner.do("restore ../backup --to .")
+    owner.sources = sources
     owner.start()
 
     (sale,) = owner.until_sales(1)
@@ -90,25 +98,3 @@ def test_restored_sale_costs_at_most_its_own_energy_and_the_rest_is_unsold(owner
 
     wait_for(lambda: unsold_wh() >= SECOND_WH, "the unsold energy")
     charge(owner, at_station, "9F00C1D2", energy_wh=10)
-
-
-def test_refund_after_a_rollback_leaves_the_true_price(owner, at_station, tmp_path):
-    """This follows the remedy in docs/operating/upgrade.md."""
-    owner.sources = released = released_sources(LAST_RELEASE, tmp_path / "released")
-    sell_after_backup(owner, at_station)
-    owner.sources = None
-    owner.do("restore ../backup --to .")
-    owner.sources = released
-    owner.start()
-    (sale,) = owner.until_sales(1)
-
-    owner.sources = None
-    listed = owner.do("sessions list ../lost").splitlines()
-    (line,) = (each for each in listed if "First" in each)
-    true_price = Decimal(re.findall(r"(\d+\.\d\d) €", line)[0])
-    excess = Decimal(sale["EUR"]) - true_price
-    assert excess > 0
-    owner.sources = released
-    owner.do(f"site refund {sale['receipt']} {excess} --reason rollback")
-    sale, refund = owner.until_sales(2)
-    assert Decimal(sale["EUR"]) - Decimal(refund["given back"]) == true_price
