@@ -25,6 +25,7 @@ from parking_agent.car_parks.stays import (
 from parking_agent.policy import (
     STAY_MAX_S,
     entry_tariff,
+    hour_price,
     local_time,
     open_ended_tariff,
     tariff_from,
@@ -250,6 +251,10 @@ class StayBilling:
         occupancy = self._site.car_park.occupancy
         pricing = self._site.settings.pricing
         return tariff_from(pricing, self._entry_time(since_us), occupancy=occupancy)
+
+    def present_price(self) -> int:
+        """Return what an hour costs a car that enters the empty car park now. [base units]"""
+        return hour_price(self._site.settings.pricing, self.arrival_time(0))
 
     def arrival_time(self, arrival_us: int) -> dt.datetime:
         """Return the local time at which a car will arrive; 0 means now. [µs since 1970]"""

@@ -43,6 +43,7 @@ from tangleway.negotiation import (
     Terms,
 )
 from tangleway.runtime import DevicePorts, Journal, end_tasks
+from tangleway.runtime.seller_changes import SellerChange
 
 HAS_PAYMENT = "the gantry already has a payment for this crossing: ask again for its result"
 
@@ -95,6 +96,12 @@ class GantrySeller(TollGateSeller):
         for toll in uncollected.tolls:
             if toll.ended and not toll.paid:
                 self._sold.close(toll, at_us=now_us)
+
+    async def apply_change(self, change: SellerChange) -> None:
+        """Ask a new toll for crossings from now on; earlier ones keep the price of their time."""
+        await super().apply_change(change)
+        if change.price is not None:
+            await self._past_prices.add(self._settings.pricing, now_us=self._clock.now_us())
 
     # A sale.
 

@@ -19,6 +19,7 @@ class PastPrices:
     def __init__(self, current: TollPricing, lists: dict[int, TollPricing] | None = None) -> None:
         self._current = current
         self._lists = lists or {}
+        self._notes: JournalNotes[TollPricing] | None = None
 
     @classmethod
     async def load(cls, journal: Journal, current: TollPricing, *, now_us: int) -> Self:
@@ -31,7 +32,18 @@ class PastPrices:
             lists[since_us] = listed
             await notes.set(str(since_us), listed)
         # A clock that was ahead at a change must not delay the current prices.
-        return cls(current, {min(each, now_us): lists[each] for each in sorted(lists)})
+        prices = cls(current, {min(each, now_us): lists[each] for each in sorted(lists)})
+        prices._notes = notes
+        return prices
+
+    async def add(self, current: TollPricing, *, now_us: int) -> None:
+        """Let a new list apply from now on. Before `load`, it only replaces the current one."""
+        self._current = current
+        if self._notes is not None:
+            since_us = max(now_us, *self._lists)
+            listed = _with_list_prices(TollPricing(classes=current.classes), current)
+            self._lists[since_us] = listed
+            await self._notes.set(str(since_us), listed)
 
     def at(self, at_us: int) -> TollPricing:
         """Return the settings with the list prices of a time. [µs since 1970]"""

@@ -79,6 +79,7 @@ from tangleway.runtime import (
     end_tasks,
     terms_for,
 )
+from tangleway.runtime.seller_changes import SellerChange
 from tangleway.runtime.sessions.tolls import TollSeller
 
 CROSSINGS_KEPT = 10_000
@@ -225,6 +226,7 @@ class TollGateSeller(TollSeller):
         self.sells_offline = settings.offline.max_total > 0
         self.node: NodeWatch | None = None
         self.is_node_offline: Callable[[], bool] = lambda: False
+        self._written_settings = settings
         self._settings = settings
         self._ports = ports
         self._clock = ports.clock
@@ -284,6 +286,25 @@ class TollGateSeller(TollSeller):
         await self._connections.close()
         with contextlib.suppress(OSError, TanglewayError):
             await self._driver.close()
+
+    async def apply_change(self, change: SellerChange) -> None:
+        """Ask a new toll in all new offers."""
+        if change.price is not None:
+            self._settings = self._written_settings.with_price(change.price)
+
+    def present_conditions(self) -> tuple[int | None, None]:
+        """Return what a car's crossing costs now, and no limit."""
+        needs = Needs(vehicle_class=self._settings.pricing.usual_class)
+        tariff = self._toll_tariff(needs, arrival_us=0)
+        return None if tariff is None else tariff.cost(Usage()), None
+
+    def price_details(self) -> dict[str, object]:
+        """Return the toll of each class, for the advert."""
+        return {"classes": dict(self._settings.pricing.classes)}
+
+    def is_new_customer(self, buyer: bytes, call: Cfp) -> bool:
+        """Return False: cars keep off a closed road, and those already on it must still pay."""
+        return False
 
     @property
     def status(self) -> dict[str, object]:

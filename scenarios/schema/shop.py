@@ -2,7 +2,7 @@
 
 import datetime as dt
 import sys
-from typing import Annotated
+from typing import Annotated, Self
 
 import msgspec
 
@@ -29,6 +29,18 @@ class ShopSettings(AgentSettings, frozen=True, kw_only=True, forbid_unknown_fiel
     position_m: Position | None = None
     """None if cars buy wherever they are. [m]"""
     first_day: dt.date | None = None
+
+    def with_price(self, price: int) -> Self:
+        """Return a copy with another price for the item. [base units]
+
+        Raises:
+            ValueError: The shop's own code decides its prices, or the price is 0.
+        """
+        if self.seller:
+            raise ValueError("this shop's seller decides its prices: change them in its quote")
+        if price <= 0:
+            raise ValueError("a shop cannot give its item away: choose a price above 0")
+        return msgspec.structs.replace(self, price=price)
 
 
 class ScenarioShop:

@@ -96,6 +96,11 @@ class Advert(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         return self.role == "shop" and self.details.get("anywhere") is True
 
     @property
+    def is_closed(self) -> bool:
+        """Whether the seller takes no new customers; a toll gate's road must not be entered."""
+        return self.details.get("closed") is True
+
+    @property
     def is_gantry(self) -> bool:
         """Whether the seller takes tolls without a barrier."""
         return self.role == "toll" and "gantry" in self.details

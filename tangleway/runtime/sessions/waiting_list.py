@@ -107,6 +107,14 @@ class WaitingList:
             del self._waiters[buyer]
             self._changed.set()
 
+    async def dismiss_all(self) -> None:
+        """Empty the list, and call its cars, so that they ask again and learn the reason."""
+        waiters, self._waiters = self._waiters, {}
+        self._changed.set()
+        for waiter in waiters.values():
+            if not waiter.has_turn:
+                await self._listener.send(waiter.peer, waiter.memory.last_frame)
+
     async def run(self) -> None:
         """Call each car whose turn has come, until cancelled."""
         await self._changed.wait()  # Many sellers never have a car that queues.
