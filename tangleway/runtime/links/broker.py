@@ -116,7 +116,7 @@ class _BrokerThread(threading.Thread):
         """Serve until stopped."""
         self._loop = asyncio.get_running_loop()
         self._loop.set_exception_handler(pass_over_slow_clients)
-        doorkeeper = _Doorkeeper(_new_broker(self._password))
+        doorkeeper = _Doorkeeper(_new_broker(), self._password)
         await doorkeeper.broker.start()
         try:
             server = await asyncio.start_server(doorkeeper.take, HOST, self._wanted_port)
@@ -133,17 +133,19 @@ class _BrokerThread(threading.Thread):
 
 
 class _Doorkeeper:
-    """Passes new connections to a broker.
+    """Passes new connections to a broker, unless they lack its password.
 
     When the broker ends, it closes the connections that are still open.
     """
 
-    def __init__(self, broker: "Broker") -> None:
+    def __init__(self, broker: "Broker", password: str | None) -> None:
         self.broker = broker
+        self._password = password
         self._writers: set[asyncio.StreamWriter] = set()
 
     async def take(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Serve a connection until it ends."""
+        from tangleway.runtime.links.broker_login import check_login
         from tangleway.runtime.links.broker_streams import LimitedReader, WelcomingWriter
 
         self._writers.add(writer)
@@ -153,7 +155,8 @@ class _Doorkeeper:
         try:
             if len(self._writers) <= CONNECTIONS_MAX:
                 limited = LimitedReader(reader, writer, size_max=PACKET_SIZE_MAX)
-                await self.broker.external_connected(limited, welcoming, LISTENER)
+                if not self._password or await check_login(limited, welcoming, self._password):
+                    await self.broker.external_connected(limited, welcoming, LISTENER)
         finally:
             waiting.cancel()
             self._writers.discard(writer)
@@ -165,13 +168,13 @@ class _Doorkeeper:
             writer.transport.abort()
 
 
-def _new_broker(password: str | None) -> "Broker":
+def _new_broker() -> "Broker":
     """Return a broker that gets its connections from the caller."""
     from amqtt.broker import Broker  # a large part of this package's import time, but needed by few
     from amqtt.contexts import BrokerConfig, ListenerConfig, ListenerType
 
     listeners = {LISTENER: ListenerConfig(type=ListenerType.EXTERNAL, bind=HOST)}
-    plugins = {"tangleway.runtime.links.broker_login.PasswordCheck": {"password": password or ""}}
+    plugins: dict[str, object] = {"tangleway.runtime.links.broker_login.AdmitChecked": {}}
     broker = Broker(BrokerConfig(listeners=listeners, plugins=plugins))
     # No setting or plugin of amqtt reaches these two faults, so pyproject.toml bounds its version.
     broker._subscriptions = _SteadyDict()  # noqa: SLF001

@@ -2,6 +2,8 @@
 
 import asyncio
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from amqtt.adapters import StreamReaderAdapter, StreamWriterAdapter
 from amqtt.errors import NoDataError
@@ -35,15 +37,33 @@ class LimitedReader(StreamReaderAdapter):  # type: ignore[misc]  # amqtt has no 
         self._writer = writer
         self._head = b""
         self._size_max = size_max
+        self._peeked = bytearray()
+        self._is_peeking = False
+
+    @contextmanager
+    def peeking(self) -> Iterator[None]:
+        """Keep what is read during a block, so that the same reads return it again."""
+        self._is_peeking = True
+        try:
+            yield
+        finally:
+            self._is_peeking = False
 
     async def read(self, n: int = -1) -> bytes:
         """Return `n` bytes; none if the client has disconnected or wants to send too much."""
+        if self._peeked and not self._is_peeking:
+            data = bytes(self._peeked[:n])
+            del self._peeked[:n]
+            return data
+
         data = b"" if n > self._size_max else bytes(await super().read(n))
         if len(self._head) < HEAD_SIZE_MAX:
             self._head += data[:HEAD_SIZE_MAX]
             if OTHER_VERSION.match(self._head):
                 self._writer.write(VERSION_REFUSAL)
                 raise NoDataError("the client does not use MQTT 3.1.1")
+        if self._is_peeking:
+            self._peeked += data
         return data
 
 
