@@ -18,6 +18,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import ip_address, ip_network
+from pathlib import Path
 from typing import Any, TypeVar
 
 import zmq
@@ -310,6 +311,31 @@ class ZmqConnectionLimit:
         with suppress(OSError), _borrowed(descriptor) as connection:
             if connection.getpeername() == address:  # Otherwise the descriptor was reused.
                 connection.shutdown(socket.SHUT_RDWR)
+
+
+def disconnect_all(listening: "zmq.Socket[Any]") -> None:
+    """End all connections that a ZeroMQ socket has accepted, before it can send anything else.
+
+    ZeroMQ has no such call, and its monitor misses the connections that came before it. So they are
+    found among the process's open files.
+    """
+    scheme, _, place = listening.get_string(zmq.LAST_ENDPOINT).rstrip("\0").partition("://")
+    for file in list(Path("/dev/fd").iterdir()):
+        with suppress(OSError), _borrowed(int(file.name)) as connection:
+            connection.getpeername()  # This fails for the listening socket itself.
+            if _is_accepted_at(connection, scheme, place):
+                connection.shutdown(socket.SHUT_RDWR)
+
+
+def _is_accepted_at(connection: socket.socket, scheme: str, place: str) -> bool:
+    own = connection.getsockname()
+    if connection.family not in {socket.AF_INET, socket.AF_INET6}:
+        return scheme == "ipc" and own in {place, place.replace("@", "\0", 1).encode()}
+    host, _, port = place.rpartition(":")
+    if scheme != "tcp" or own[1] != int(port):
+        return False
+    bound = ip_address(host.strip("[]"))
+    return bound.is_unspecified or bound.packed == ip_address(own[0]).packed
 
 
 @contextmanager

@@ -119,7 +119,7 @@ async def answers_to(readers, ledger, folder):
                 for question in all_questions(ledger, sender=reader)
                 for frame in node.receive([b"peer", ask.encode(question)], sender)[1:]
             ]
-            assert node.rule.reads_events(sender) == (reader == TREASURY), list(Topic)
+            assert node.rule.admit_subscriber(sender) == (reader == TREASURY), list(Topic)
     return answers
 
 

@@ -234,6 +234,10 @@ class Node:
         self._indexer.catch_up()
         return self._evidence
 
+    def revoked_subscribers(self) -> list[bytes]:
+        """Return the subscribers' accounts that have lost their role; call this between batches."""
+        return self.rule.revoked_accounts(self._indexer.catch_up)
+
     def receive(self, message: Message, sender: bytes = b"", address: str = "") -> Message | None:
         """Process a request.
 

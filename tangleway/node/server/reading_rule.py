@@ -106,6 +106,7 @@ class ReadingRule:
         self._lookups = lookups
         self._operators = frozenset(operators or ())
         self._clock = clock
+        self._subscribers: set[bytes] = set()  # only those whose role can end while the node runs
         self._outdated_us: dict[bytes, int] = {}
         genesis = None if self.is_public else lookups.stored(0)
         self._first_treasury = b"" if genesis is None else genesis.record[TARGET]
@@ -129,9 +130,26 @@ class ReadingRule:
             )
         return LedgerReader(own, proved.keys, proved.auditors)
 
-    def reads_events(self, sender: bytes) -> bool:
-        """Return whether a connection with this CURVE key may subscribe to events."""
-        return self.is_public or any(map(self._is_auditor, accounts_of_curve_key(sender)))
+    def admit_subscriber(self, sender: bytes) -> bool:
+        """Return whether this CURVE key may subscribe to events, and remember its account."""
+        if self.is_public:
+            return True
+        auditors = set(filter(self._is_auditor, accounts_of_curve_key(sender)))
+        self._subscribers |= auditors - self._operators
+        return bool(auditors)
+
+    def revoked_accounts(self, update_lookups: Callable[[], None]) -> list[bytes]:
+        """Return the subscribers that have lost their role since the last call.
+
+        Args:
+            update_lookups: Adds the latest records to the look-ups; it is only called if needed.
+        """
+        doubtful = [each for each in self._subscribers if not self._has_majority(each)]
+        if doubtful:
+            update_lookups()
+        revoked = [each for each in doubtful if not self._is_auditor(each)]
+        self._subscribers.difference_update(revoked)
+        return revoked
 
     def view(self, question: Question, reader: LedgerReader) -> ReadAccess:
         """Return how much of a question's answer a reader gets.
@@ -174,12 +192,15 @@ class ReadingRule:
 
     def _is_auditor(self, key: bytes) -> bool:
         """Know the treasury by its money: a node may have pruned the change of its key."""
-        if key in self._operators or 2 * self._ledger.balance(key) > self._ledger.supply:
+        if key in self._operators or self._has_majority(key):
             return True
         if key != self._first_treasury or self._lookups.first:
             return False
         announced = self._lookups.history(successor_channel(key), after=-1, limit=HISTORY_MAX)
         return len(announced) < HISTORY_MAX and all(it.record[ISSUER] != key for it in announced)
+
+    def _has_majority(self, key: bytes) -> bool:
+        return 2 * self._ledger.balance(key) > self._ledger.supply
 
     def _refuse_if_outdated(self, question: AskInfo | AskTips, reader: LedgerReader) -> None:
         """Refuse an earlier release at its start: it would take later refusals for an outage."""

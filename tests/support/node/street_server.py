@@ -43,6 +43,7 @@ async def serving(
     path: Path,
     *,
     endpoint: str = "tcp://127.0.0.1:*",
+    publish: str = "tcp://127.0.0.1:*",
     admission: AdmissionQueue | None = None,
     policy: Policy | None = None,
     limits: LimitSettings | None = None,
@@ -63,7 +64,7 @@ async def serving(
         )
         server = Server(node, state.index, key_pair=NODE_PAIR)
         try:
-            requests, events = server.bind(endpoint, "tcp://127.0.0.1:*")
+            requests, events = server.bind(endpoint, publish)
             node.answers.network, node.answers.publish = "street", events
             task = asyncio.create_task(server.serve())
             try:
