@@ -200,6 +200,7 @@ async def _keep_running(
 
 async def _run(program: DatabaseProgram, database: Path, log: Path) -> int:
     """Run a program until it ends, and return its exit code; stop it when cancelled."""
+    shorten_log(log)  # A program that keeps dying never lives until the next check.
     with log.open("ab") as output:
         process = await asyncio.create_subprocess_exec(
             *tied_to_parent(*program.command),

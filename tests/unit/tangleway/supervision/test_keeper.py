@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from tangleway.supervision import keeper as keeping
-from tangleway.supervision.child import Part
+from tangleway.supervision.child import LOG_SIZE_MAX, Part
 from tangleway.supervision.events import ProcessDied, ProcessReady
 from tests.support.patience import PATIENCE_S
 
@@ -80,3 +80,16 @@ async def test_process_is_restarted_once_its_log_is_writable_again(tmp_path):
         (tmp_path / "away").rename(tmp_path / "logs")
 
         await until(ProcessReady)
+
+
+async def test_log_of_a_process_that_keeps_dying_is_shortened_at_each_start(tmp_path):
+    (tmp_path / "dying.py").write_text("raise SystemExit('no luck')")
+    part = Part(name="dying", role="", agents=("dying",), module="dying", configurations=())
+    keeper = keeping.Keeper(part, folder=tmp_path, tell=lambda _: None)
+    keeper.log_path.parent.mkdir()
+    keeper.log_path.write_bytes(bytes(LOG_SIZE_MAX + 1))
+
+    with pytest.raises(keeping.ProcessFailedError):
+        await keeper.start()
+
+    assert keeper.log_path.read_text() == "no luck\n"
