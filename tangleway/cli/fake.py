@@ -13,6 +13,7 @@ from urllib.parse import unquote
 import typer
 from typer import Argument, Option
 
+from tangleway.basics.queued_output import queue_output
 from tangleway.basics.terminal_lines import remark, say
 from tangleway.lab.fakes import (
     FAKES,
@@ -109,6 +110,7 @@ def fake(
         options=dict(map(_parse_option, options or ())),
     )
     made = kind.load()(setup)
+    queue_output()
     remark(f"type {usage(made.controls)}")
     return asyncio.run(_run_device(made))
 

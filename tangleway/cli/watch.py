@@ -138,7 +138,7 @@ def watch(
         post = partial(
             listen_and_notify, notify=notify, after_s=notify_after, prometheus=prometheus
         )
-        count_printed = asyncio.run(post(networks, wanted, new_printer))
+        count_printed = asyncio.run(post(networks, wanted, new_printer, prints_data=jsonl))
     else:
         targets = _targets_of(source.resolved, first)
         clock = SystemClock()

@@ -1,16 +1,16 @@
 """Sets up a process's log, including the lines that other code writes with `logging`."""
 
-import io
 import logging
 import sys
 import sysconfig
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, TextIO, cast
+from typing import TYPE_CHECKING
 
 import structlog
 
+from tangleway.basics.queued_output import queue_output
 from tangleway.runtime.drivers import OWN_PACKAGES
 from tangleway.runtime.traces.driver_calls import CURRENT_CALL
 from tangleway.settings import log_renderer
@@ -25,8 +25,13 @@ QUOTING_FIELDS = ("reason", "error", "exception")
 """The fields of a log line that may quote a driver or a device, and so a secret."""
 
 
-def set_up_logging() -> None:
-    """Log to standard error: sentences on a terminal, otherwise JSON lines with time and level."""
+def set_up_logging(*, prints_data: bool = False) -> None:
+    """Log to standard error: sentences on a terminal, otherwise JSON lines with time and level.
+
+    Args:
+        prints_data: Whether standard output must drop nothing, even if that blocks the program.
+    """
+    queue_output(is_data=prints_data)
     _configure(logging.WARNING, SecretMask())
 
 
@@ -46,23 +51,9 @@ def _configure(level: int, mask: SecretMask) -> None:
             partial(_without_secrets, mask=mask),
             log_renderer(),
         ],
-        logger_factory=structlog.WriteLoggerFactory(cast("TextIO", _LossyStream(sys.stderr))),
+        logger_factory=structlog.WriteLoggerFactory(sys.stderr),
     )
     logging.basicConfig(handlers=[_Forwarder()], level=level, force=True)
-
-
-class _LossyStream(io.TextIOBase):
-    """Drops the text that a stream cannot take, so that a full disk interrupts no sale."""
-
-    def __init__(self, stream: TextIO) -> None:
-        self._stream = stream
-
-    def write(self, text: str) -> int:
-        """Write and flush a text."""
-        with suppress(OSError):
-            self._stream.write(text)
-            self._stream.flush()
-        return len(text)
 
 
 def _without_secrets(

@@ -18,6 +18,7 @@ import structlog
 from ledger_core import InputError, TanglewayError
 from tangleway.basics.commands import command_line
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.queued_output import queue_output
 from tangleway.basics.service_manager import report_started
 from tangleway.basics.terminal_lines import remark, say
 from tangleway.buying import SOLD_BY, SellerUnavailableError, find_sellers, read_card
@@ -177,6 +178,7 @@ def run_cars(files: Sequence[Path]) -> int:
     Raises:
         TanglewayError: No car is left running; this is the error of the last one.
     """
+    queue_output()
     structlog.configure(
         processors=[
             structlog.processors.add_log_level,

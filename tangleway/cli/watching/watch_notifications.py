@@ -21,9 +21,10 @@ async def listen_and_notify(
     notify: str,
     after_s: float,
     prometheus: str,
+    prints_data: bool = False,
 ) -> int:
     """Watch some networks, and return the number of printed observations."""
-    set_up_logging()
+    set_up_logging(prints_data=prints_data)
     clock = SystemClock()
     services = list[AlertService]()
     for targets in networks:
