@@ -58,7 +58,7 @@ _SEPARATOR = re.compile(r"""[][()'";|]|,(?!\d\b)""")
 _MISSING = frozenset({"", "None", "nan", "NaN", "<NA>"})
 
 
-def speed_values(tag: object) -> list[str]:
+def tag_values(tag: object) -> list[str]:
     """Return the values in a tag. An edge that joins several ways or lanes has more than one."""
     text = ";".join(map(str, tag)) if isinstance(tag, list | tuple | set) else str(tag)
     return [value for each in _SEPARATOR.split(text) if (value := each.strip()) not in _MISSING]

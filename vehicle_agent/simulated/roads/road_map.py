@@ -6,10 +6,13 @@ routes and nearest places from it.
 
 import math
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import Annotated
 
 import msgspec
+
+from ledger_core.units import M_PER_DEGREE
 
 Position = tuple[float, float]
 """Distances to the east and north of the map's origin. [m]"""
@@ -44,7 +47,9 @@ class Place(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """East and north of the map's origin. [m]"""
 
 
-class Road(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class Road(
+    msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True
+):
     """A road between two places, for both directions unless it is one-way."""
 
     ends: tuple[str, str]
@@ -52,9 +57,51 @@ class Road(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     speed_limit_kmh: SpeedLimit = USUAL_SPEED_KMH
     """The speed limit, and the speed of all cars. [km/h]"""
     length_m: Metres | None = None
-    """The length; if omitted, the straight line between the ends. [m]"""
+    """The length; if omitted, that of its shape, or of the straight line between the ends. [m]"""
     one_way: bool = False
     """Whether the road may only be used from its first to its second end."""
+    name: str = ""
+    """The street's name, which many roads may share."""
+    shape_m: tuple[Position, ...] = ()
+    """The road's bends from its first to its second end, each like a place's `position_m`. [m]"""
+
+
+class MapSource(
+    msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True
+):
+    """Who has made a map, and where on Earth it is. Its projection is the sinusoidal one.
+
+    Raises:
+        ValueError: Only one of `lat` and `lon` is given.
+    """
+
+    credit: str = ""
+    """The map's makers and licence, which pages and GeoJSON files show."""
+    lat: Annotated[float, msgspec.Meta(ge=-90, le=90)] | None = None
+    """The latitude of the position `at_m`, in degrees."""
+    lon: Annotated[float, msgspec.Meta(ge=-180, le=180)] | None = None
+    """Its longitude, in degrees."""
+    at_m: Position = (0.0, 0.0)
+    """The position on the map that has this latitude and longitude. [m]"""
+
+    def __post_init__(self) -> None:
+        if (self.lat is None) != (self.lon is None):
+            raise ValueError("only one of lat and lon is given: set both")
+
+    @property
+    def is_located(self) -> bool:
+        return self.lat is not None
+
+    def position_m(self, lat: float, lon: float) -> Position:
+        """Return the position on the map that has this latitude and longitude. [m]"""
+        east_m = (lon - (self.lon or 0)) * math.cos(math.radians(lat)) * M_PER_DEGREE
+        return self.at_m[0] + east_m, self.at_m[1] + (lat - (self.lat or 0)) * M_PER_DEGREE
+
+    def degrees(self, position_m: Position) -> tuple[float, float]:
+        """Return a position's latitude and longitude. A map without any lies at 0° N, 0° E."""
+        lat = (self.lat or 0) + (position_m[1] - self.at_m[1]) / M_PER_DEGREE
+        east = (position_m[0] - self.at_m[0]) / M_PER_DEGREE / math.cos(math.radians(lat))
+        return lat, (self.lon or 0) + east
 
 
 class Gate(
@@ -94,6 +141,8 @@ class RoadMap(
     """All roads. Of several between the same places, cars take the best."""
     gates: tuple[Gate, ...] = ()
     """All toll gates."""
+    source: MapSource = MapSource()
+    """Who has made the map, and where on Earth it is."""
 
     def __post_init__(self) -> None:
         if not 0 < len(self.places) <= PLACES_MAX:
@@ -110,10 +159,34 @@ class RoadMap(
 
 
 def road_length_m(road: Road, positions: Mapping[str, Position]) -> float:
-    """Return `length_m` if it is set, else the straight line between the ends. [m]"""
+    """Return `length_m` if it is set, else the length of the road's line. [m]"""
     if road.length_m is not None:
         return max(SHORTEST_M, road.length_m)
-    return max(SHORTEST_M, math.dist(positions[road.ends[0]], positions[road.ends[1]]))
+    return max(SHORTEST_M, line_length_m(road_line(road, positions)))
+
+
+def road_line(road: Road, positions: Mapping[str, Position]) -> tuple[Position, ...]:
+    """Return a road's first end, its bends, and its second end. [m]"""
+    return positions[road.ends[0]], *road.shape_m, positions[road.ends[1]]
+
+
+def line_length_m(line: Sequence[Position]) -> float:
+    return sum(math.dist(*pair) for pair in pairwise(line))
+
+
+def point_on(line: Sequence[Position], share: float) -> Position:
+    """Return the position after a share of a line's length. [m]"""
+    begin, end, *others = line
+    if others:
+        left_m = share * line_length_m(line)
+        for begin, end in pairwise(line):
+            if left_m <= (length_m := math.dist(begin, end)):
+                break
+            left_m -= length_m
+        else:
+            return end
+        share = left_m / length_m if length_m else 0
+    return begin[0] + share * (end[0] - begin[0]), begin[1] + share * (end[1] - begin[1])
 
 
 def _check_unique(what: str, names: list[str]) -> None:
