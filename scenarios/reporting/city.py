@@ -14,6 +14,7 @@ from scenarios.schema.roster import road_map, roster
 from tangleway.dashboard import Streets
 from tangleway.extra_settings.till import TILL_ROLE
 from vehicle_agent.simulated.roads.journey import Journey
+from vehicle_agent.simulated.roads.road_map import MapSource, Road
 
 STILL_M = 2.0
 """Movements below this distance are ignored. [m]"""
@@ -83,6 +84,9 @@ class PlayedCity(msgspec.Struct, frozen=True, kw_only=True):
     """Positions of the places by name. [m]"""
     roads: tuple[tuple[str, str], ...] = ()
     """The two places that each road connects."""
+    streets: tuple[Road, ...] = ()
+    """The same roads, with their names and shapes."""
+    source: MapSource = MapSource()
     shops: tuple[ShopSign, ...] = ()
     """The sellers."""
     river: tuple[Position, ...] = ()
@@ -105,6 +109,8 @@ def city_of(scenario: Scenario) -> PlayedCity:
     return PlayedCity(
         places={place.name: place.position_m for place in roads.places},
         roads=tuple(road.ends for road in roads.roads),
+        streets=roads.roads,
+        source=roads.source,
         shops=tuple(signs),
         river=scenario.river,
     )

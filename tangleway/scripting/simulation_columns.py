@@ -30,6 +30,11 @@ SIMULATION_COLUMNS: Mapping[str, Mapping[str, type]] = {
         **dict.fromkeys(("ask", "bid"), float),
         **dict.fromkeys(("outcome", "reason"), str),
     },
+    "roads": {
+        **dict.fromkeys(("from", "to", "name"), str),
+        **dict.fromkeys(("hour", "cars"), int),
+        "km": float,
+    },
     "ledger": {
         "id": str,
         "hour": float,

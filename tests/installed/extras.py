@@ -26,6 +26,7 @@ from tests.notifications.receivers import mail_server
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.modbus.device import SocketBox
 from tests.support.modbus.vendor_boxes import HeidelbergEnergyControl
+from tests.support.osm_files import way, write_osm
 from tests.support.patience import PATIENCE_S, until
 from tests.support.processes.postgres_server import PostgresServer, store_of
 from tests.support.processes.servers import free_port
@@ -97,6 +98,12 @@ def validate_with_compiled_engines():
     run_python("from ledger_core.engines.kernels import open_kernels; open_kernels()")
 
 
+def read_a_map():
+    write_osm(Path("town.osm"), way(11, 12, name="Mill Lane"))
+    code = "import tangleway as tw; print(tw.streets('town.osm')['road'][0]['name'])"
+    assert run_python(code) == "Mill Lane\n"
+
+
 def check_a_signed_meter_value():
     value = genuine_value()
     fields = {"format": value.format, "data": value.data, "public_key": value.public_key}
@@ -140,6 +147,7 @@ JOBS = {
     "modbus": sell_by_phone,
     "kiosk": sell_by_phone,
     "fast": validate_with_compiled_engines,
+    "maps": read_a_map,
     "notify": send_a_notification_by_mail,
     "ocmf": check_a_signed_meter_value,
     "postgres": keep_a_ledger_on_postgresql,

@@ -30,7 +30,11 @@ def car(name, seller, *, starts="08:00", budget="30"):
 @pytest.fixture(scope="module")
 def run():
     poor = car("poor", "unused", budget="0.001") | {"patience_s": "1 min"}
-    return tw.simulate(town(car("a", "early"), car("b", "late", starts="09:00"), poor))
+    late = car("b", "late", starts="09:00")
+    late["itinerary"].append({"step": "drive", "to": "gate"})
+    scenario = town(car("a", "early"), late, poor)
+    scenario["place"].append({"name": "gate", "position_m": [100, 0]})
+    return tw.simulate(scenario | {"road": [{"ends": ["yard", "gate"]}]})
 
 
 @pytest.fixture(scope="module")
