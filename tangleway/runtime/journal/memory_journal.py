@@ -1,6 +1,9 @@
 """A journal in memory, for tests and simulations."""
 
-from collections.abc import Collection, Mapping, Sequence
+import sqlite3
+import weakref
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import TypeVar
 
 import msgspec
 
@@ -25,6 +28,21 @@ from tangleway.runtime.journal.journal import (
     snapshot_with_bill,
 )
 
+_T = TypeVar("_T")
+
+
+class _MemoryTables:
+    """An SQLite database in memory, which a deep copy of its journal copies, too."""
+
+    def __init__(self) -> None:
+        self.file = sqlite3.connect(":memory:", check_same_thread=False)
+        weakref.finalize(self, self.file.close)
+
+    def __deepcopy__(self, _: object) -> "_MemoryTables":
+        copy = _MemoryTables()
+        self.file.backup(copy.file)
+        return copy
+
 
 class MemoryJournal:
     """A journal in memory, for tests and simulations."""
@@ -38,6 +56,7 @@ class MemoryJournal:
         self._chunks: dict[str, dict[int, JournalChunk]] = {}
         self._vouchers: dict[str, dict[int, JournalVoucher]] = {}
         self._notes: dict[str, bytes] = {}
+        self._tables: _MemoryTables | None = None
 
     @property
     def has_open(self) -> bool:
@@ -146,6 +165,24 @@ class MemoryJournal:
         wanted = (beginning, *others)
         names = sorted([name for name in self._notes if name.startswith(wanted)])
         return {name: self._notes[name] for name in names}
+
+    def read_tables(self, query: Callable[[sqlite3.Connection], _T]) -> _T:
+        """Return the result of a query of an agent's own tables."""
+        return query(self._file())
+
+    async def write_tables(
+        self, work: Callable[[sqlite3.Connection], _T], notes: Mapping[str, bytes | None] = NO_NOTES
+    ) -> _T:
+        """Change an agent's own tables, and some journal entries."""
+        with self._file() as file:
+            result = work(file)
+            if notes:
+                await self.note_all(notes)
+        return result
+
+    def _file(self) -> sqlite3.Connection:
+        self._tables = self._tables or _MemoryTables()  # Most agents have no tables.
+        return self._tables.file
 
     async def forget(self, *, kept_max: int, spared: Collection[str] = ()) -> int:
         """Delete the oldest ended dialogues and their entries."""

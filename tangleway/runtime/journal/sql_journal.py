@@ -37,6 +37,7 @@ from sqlalchemy import (
     bindparam,
     delete,
     func,
+    inspect,
     or_,
     select,
     text,
@@ -188,6 +189,15 @@ def _keep_private(path: Path) -> None:
         make_private(path)
 
 
+def _change_notes(connection: Connection, notes: Mapping[str, bytes | None]) -> None:
+    """Save notes, and delete those whose value is None."""
+    if deleted := [{"deleted": name} for name, value in notes.items() if value is None]:
+        table = table_of(NoteRow)
+        connection.execute(delete(table).where(table.c.name == bindparam("deleted")), deleted)
+    saved = [{"name": name, "value": value} for name, value in notes.items() if value is not None]
+    upsert(connection, NoteRow, saved)
+
+
 def _batches(items: list[_T]) -> Iterator[list[_T]]:
     """Yield items in groups that are deleted together."""
     for begin in range(0, len(items), FORGOTTEN_AT_ONCE):
@@ -272,6 +282,8 @@ class SqlJournal:
         self._engine = engine
         self._worker = worker
         self._connection: Connection | None = None
+        self._reading: Connection | None = None
+        """The connection of `read_tables`, which the worker thread does not use."""
         self._is_closed = False
         self._check = _BackgroundDamageCheck(path)
         self._waiting: list[tuple[Work, asyncio.Future[Any]]] = []
@@ -388,20 +400,28 @@ class SqlJournal:
 
     async def note_all(self, notes: Mapping[str, bytes | None]) -> None:
         """Save or delete several values in one transaction."""
-        deleted = [{"deleted": name} for name, value in notes.items() if value is None]
-        saved = [
-            {"name": name, "value": value} for name, value in notes.items() if value is not None
-        ]
+        changes = dict(notes)
+        await self._transact(lambda file: _change_notes(file, changes))
 
-        def write(connection: Connection) -> None:
-            if deleted:
-                table = table_of(NoteRow)
-                connection.execute(
-                    delete(table).where(table.c.name == bindparam("deleted")), deleted
-                )
-            upsert(connection, NoteRow, saved)
+    def read_tables(self, query: Callable[[sqlite3.Connection], _T]) -> _T:
+        """Return the result of a query of an agent's own tables, without waiting for a save."""
+        self._raise_if_closed()
+        with self._converted_errors():
+            if self._reading is None:
+                self._reading = open_engine(self._path, read_only=True).connect()
+            return query(sqlite_of(self._reading))
 
-        await self._transact(write)
+    async def write_tables(
+        self, work: Callable[[sqlite3.Connection], _T], notes: Mapping[str, bytes | None] = NO_NOTES
+    ) -> _T:
+        """Change an agent's own tables in one transaction with some notes."""
+        changes = dict(notes)
+
+        def write(connection: Connection) -> _T:
+            _change_notes(connection, changes)
+            return work(sqlite_of(connection))
+
+        return await self._transact(write)
 
     async def notes(self, beginning: str, *others: str) -> dict[str, bytes]:
         """Return the notes whose names start with `beginning` or one of `others`, by name."""
@@ -467,6 +487,8 @@ class SqlJournal:
         if self._committing is not None:
             await asyncio.wait({self._committing})
         await asyncio.to_thread(self._check.stop)
+        if self._reading is not None:  # First, because the last connection must be able to write.
+            self._reading.close()
         connection, self._connection = self._connection, None
         if connection is not None:
             await asyncio.get_running_loop().run_in_executor(self._worker, connection.close)
@@ -649,10 +671,10 @@ class _BackgroundDamageCheck:
             with converted_errors(self._path), engine.connect() as connection:
                 file = sqlite_of(connection)
                 file.set_progress_handler(self._is_stopped.is_set, STEPS_BETWEEN_LOOKS)
-                for table in METADATA.sorted_tables:
+                for name in inspect(connection).get_table_names():
                     if self._is_stopped.is_set():
                         return
-                    self.has_found_damage |= not is_consistent(connection, table.name)
+                    self.has_found_damage |= not is_consistent(connection, name)
         except JournalDamagedError:
             self.has_found_damage = True
         except JournalUnavailableError:

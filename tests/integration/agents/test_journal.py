@@ -337,6 +337,19 @@ async def test_key_value_notes_can_be_replaced_deleted_and_listed_by_prefix(
     assert list(await journal.notes("")) == ["trip/2", "trip_3"]
 
 
+async def test_own_tables_change_together_with_notes_or_not_at_all(journal: Journal) -> None:
+    def insert(*numbers):
+        return lambda file: file.executemany("INSERT INTO own VALUES (?)", zip(numbers)).rowcount
+
+    await journal.write_tables(lambda file: file.execute("CREATE TABLE own (n UNIQUE)").close())
+    assert await journal.write_tables(insert(1), {"receipt/1": b"due"}) == 1
+    with pytest.raises((sqlite3.IntegrityError, JournalUnavailableError)):
+        await journal.write_tables(insert(2, 1), {"receipt/1": None})
+
+    assert journal.read_tables(lambda file: file.execute("SELECT n FROM own").fetchall()) == [(1,)]
+    assert await journal.notes("receipt/") == {"receipt/1": b"due"}
+
+
 async def test_session_and_extra_key_value_entries_are_saved_in_one_call(journal: Journal) -> None:
     """The session is then found by its id."""
     await journal.save(entry(1), notes={"receipt/1": b"due"})
