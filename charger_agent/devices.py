@@ -19,9 +19,10 @@ from charger_agent.settings import ChargerSettings, OutletSettings
 from charger_agent.site import Site
 from charger_agent.traces import trace_outlet
 from tangleway.runtime import Clock, DeviceCallQueue, DevicePorts, SystemClock
+from tangleway.runtime.journal.note_kinds import NoteKind, NoteName
 
-DRIVER_NOTE = "driver/"
-"""The prefix of all journal entries of drivers."""
+DRIVER_NOTE = NoteKind("driver/", bytes, encoding="bytes")
+"""The prefix of all journal entries of drivers. A custom driver may use any name after it."""
 
 SMALL_FUSES_A = (10, 13, 15)
 """The fuses below 16 A that connections with three phases have. [A]"""
@@ -36,7 +37,7 @@ class PrefixedNotes:
     def __init__(self, notes: DriverNotes) -> None:
         self._notes = notes
 
-    async def note(self, name: str, value: bytes | None) -> None:
+    async def note(self, name: NoteName, value: bytes | None) -> None:
         """Save a value under a name; None deletes the saved value."""
         await self._notes.note(DRIVER_NOTE + name, value)
 

@@ -21,9 +21,8 @@ from tangleway.alerts.problem import Problem
 from tangleway.devices.modbus import load_map
 from tangleway.negotiation import Role, State
 from tangleway.runtime import Journal, JournalNotes, JournalReader
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.places.access import OCCUPANCY_NOTE
-
-NOTE = "outlet sockets"
 
 ADDRESS_OPTIONS = ("station", "address", "broker", "base_topic", "topic", "evse_manager", "serial")
 """The options that say where a device is. All but `serial` can change while it keeps its car."""
@@ -83,6 +82,9 @@ class _Saved(msgspec.Struct, frozen=True, kw_only=True):
     displaced_at_us: int = 0
 
 
+NOTE = NoteKind("outlet sockets", _Saved)
+
+
 def sockets_in(settings: ChargerSettings) -> dict[str, OutletSocket]:
     """Return the socket of each outlet that has a real device."""
     real = (each for each in settings.outlets if each.driver != "simulated")
@@ -92,7 +94,7 @@ def sockets_in(settings: ChargerSettings) -> dict[str, OutletSocket]:
 def saved_sockets(journal: JournalReader) -> Sockets:
     """Return the sockets of the site's latest start; none if it has saved none."""
     saved = journal.named_notes(NOTE).get(NOTE)
-    return msgspec.json.decode(saved, type=_Saved).sockets if saved else {}
+    return msgspec.json.decode(saved, type=NOTE.value_type).sockets if saved else {}
 
 
 def has_other_socket(outlet: str, *, before: Sockets, now: Sockets) -> bool:
@@ -129,7 +131,7 @@ class OutletChanges:
         """Find the displaced sales, and forget the cars of outlets that have another socket."""
         if self._before is not None:
             return
-        notes = JournalNotes(journal, NOTE, _Saved)
+        notes = JournalNotes(journal, NOTE)
         saved = await notes.get() or _Saved()
         self._before = saved.sockets
 

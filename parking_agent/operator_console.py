@@ -67,13 +67,15 @@ from tangleway.runtime import (
     end_tasks,
     serve_operator_socket,
 )
+from tangleway.runtime.journal.note_kinds import NoteKind, NoteName, forget_damaged
+from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.sessions.bank_refunds import refund_bank_payment
 from tangleway.runtime.sessions.receipt_refunds import refund_receipt
 
-ORDER_NOTE = "order/"
+ORDER_NOTE = NoteKind("order/", NotedOrder)
 """Prefix of the journal key for a command. The time at which the command arrived follows it."""
 
-STANDING_NOTE = "standing"
+STANDING_NOTE = NoteKind("standing", SiteStanding, encoding="text", if_damaged=forget_damaged)
 """Name of the journal entry for the site's state."""
 
 SAVE_TIMEOUT_S = 2.0
@@ -186,9 +188,7 @@ class OperatorConsole:
 
     async def resume(self) -> None:
         """Restore the site's state from before a restart."""
-        saved = (await self._journal.notes(STANDING_NOTE)).get(STANDING_NOTE, b"").decode()
-        if saved in set(SiteStanding):
-            standing = SiteStanding(saved)
+        if standing := await JournalNotes(self._journal, STANDING_NOTE).get():
             reason = "" if standing is SiteStanding.OPEN else await self._reason_of_closure()
             self._set_standing(standing, reason)
 
@@ -309,7 +309,7 @@ class OperatorConsole:
         if standing is SiteStanding.OPEN:
             await self.held.end()
         self._set_standing(standing, reason)
-        await self._save_or_log(STANDING_NOTE, standing.encode())
+        await self._save_or_log(STANDING_NOTE.name, STANDING_NOTE.pack(standing))
 
     def _set_standing(self, standing: SiteStanding, reason: str = "") -> None:
         self.standing = standing
@@ -392,10 +392,10 @@ class OperatorConsole:
         return Reply(text=f"the site is {self.standing}", facts=facts)
 
     async def _save_command(self, noted: NotedOrder) -> None:
-        name = f"{ORDER_NOTE}{noted.at_us:0{TIME_DIGITS}d}"
-        await self._save_or_log(name, msgspec.json.encode(noted))
+        name = ORDER_NOTE + f"{noted.at_us:0{TIME_DIGITS}d}"
+        await self._save_or_log(name, ORDER_NOTE.pack(noted))
 
-    async def _save_or_log(self, name: str, value: bytes) -> None:
+    async def _save_or_log(self, name: NoteName, value: bytes) -> None:
         """Save a value in the journal. If this takes too long, the command continues without it."""
         try:
             async with self._clock.timeout(SAVE_TIMEOUT_S):

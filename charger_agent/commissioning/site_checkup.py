@@ -75,8 +75,9 @@ async def check_up(
     """
     chance = random.Random(settings.seed)  # noqa: S311 (jitter, no secret)
     notes = MemoryJournal()
-    for prefix in (QUIRKS_NOTE, STATES_NOTE):
-        await notes.note_all(await journal.notes(DRIVER_NOTE + prefix) if journal else {})
+    for prefix in (DRIVER_NOTE.of(QUIRKS_NOTE), DRIVER_NOTE.of(STATES_NOTE)):
+        for key, value in prefix.among(await journal.notes(prefix) if journal else {}).items():
+            await notes.note(prefix + key, value)
     ports = DevicePorts(clock=clock, random=chance, journal=notes)
     left_alone = left_alone or {}
     tested = tuple(each for each in settings.outlets if each.name not in left_alone)

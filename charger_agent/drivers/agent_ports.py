@@ -5,6 +5,7 @@ from contextlib import AbstractAsyncContextManager
 from typing import Any, Protocol, TypeVar
 
 from tangleway.basics.python_versions import runtime_checkable
+from tangleway.runtime.journal.note_kinds import NoteName
 
 _PartT = TypeVar("_PartT")
 
@@ -41,7 +42,7 @@ class DriverClock(StoryClock, Protocol):
 class DriverNotes(Protocol):
     """Storage for small values; each is saved when the call returns."""
 
-    async def note(self, name: str, value: bytes | None) -> None:
+    async def note(self, name: NoteName, value: bytes | None) -> None:
         """Save a value under a name, or delete it if the value is None."""
         ...
 
@@ -56,7 +57,7 @@ class MemoryNotes:
     def __init__(self) -> None:
         self._notes: dict[str, bytes] = {}
 
-    async def note(self, name: str, value: bytes | None) -> None:
+    async def note(self, name: NoteName, value: bytes | None) -> None:
         """Save a value under a name; None deletes the saved value."""
         if value is None:
             self._notes.pop(name, None)

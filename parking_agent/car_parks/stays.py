@@ -13,14 +13,12 @@ car each time. Anti-passback is hard or soft, as in access control: hard refuses
 pass and reports it. Neither ever changes a price.
 """
 
-import contextlib
 import math
 from collections.abc import Callable, Iterable, Iterator
 from enum import StrEnum
 
 import msgspec
 
-from ledger_core import DamagedError
 from ledger_core.units import US_PER_S
 from parking_agent.car_parks.whereabouts import StayWhereabouts
 from parking_agent.errors import PassbackError
@@ -41,6 +39,7 @@ from tangleway.negotiation import (
 from tangleway.negotiation.long_tariffs import LongTariff, for_agreement, joined, with_credit
 from tangleway.negotiation.messages import NO_BAY as NO_BAY
 from tangleway.runtime import Journal, JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteKind, forget_damaged
 
 # --- cars inside
 
@@ -146,16 +145,10 @@ class AntiPassback:
 # --- payments and debts of each car
 
 
-PARKED_NOTE = "parked/"
-"""Prefix of the name of the journal entry for a car that is inside. The stay's id follows."""
-
-
-BEGAN_NOTE = "parking_began"
+BEGAN_NOTE = NoteKind("parking_began", int, if_damaged=forget_damaged)
 """Name of the journal entry that contains when this car park began to record its cars. [µs since
 1970]"""
 
-SITE_NOTE = "parking_site"
-"""Name of the journal entry that contains the `SiteRecord`."""
 
 ONLINE_EVERY_S = 30
 """Interval at which a car park with cars inside saves that it is online. [real s]"""
@@ -296,6 +289,10 @@ class ParkedCar(StayWhereabouts, kw_only=True):
         """Add a dialogue about this stay."""
         if dialogue not in self.names:
             self.names = (*self.names, dialogue)[-NAMES_MAX:]
+
+
+PARKED_NOTE = NoteKind("parked/", ParkedCar, encoding="msgpack")
+"""Prefix of the name of the journal entry for a car that is inside. The stay's id follows."""
 
 
 def usage_of(elapsed_s: float, booked_s: float) -> Usage:
@@ -552,6 +549,10 @@ class SiteRecord(msgspec.Struct, kw_only=True):
     never entered: the highest refund by dialogue. [base units]"""
 
 
+SITE_NOTE = NoteKind("parking_site", SiteRecord)
+"""Name of the journal entry that contains the `SiteRecord`."""
+
+
 class StayBook:
     """The cars that are inside the car park, saved in the journal.
 
@@ -580,21 +581,13 @@ class StayBook:
         self.began_us = now_us
         if self._journal is None:
             return
-        began = (await self._journal.notes(BEGAN_NOTE)).get(BEGAN_NOTE)
-        if began is None:
-            await self._journal.note(BEGAN_NOTE, str(now_us).encode())
-        else:
-            with contextlib.suppress(ValueError):
-                self.began_us = int(began)
+        began = await self._journal.notes(BEGAN_NOTE)
+        if not began:
+            await JournalNotes(self._journal, BEGAN_NOTE).set("", now_us)
+        self.began_us = BEGAN_NOTE.among(began).get("", self.began_us)
 
-        self.site = await JournalNotes(self._journal, SITE_NOTE, SiteRecord).get() or self.site
-        for name, value in (await self._journal.notes(PARKED_NOTE)).items():
-            try:
-                parked = msgspec.msgpack.decode(value, type=ParkedCar)
-            except (msgspec.DecodeError, UnicodeDecodeError) as error:
-                raise DamagedError(
-                    f"cannot read the journal's entry {name!r}: restore the journal. {error}"
-                ) from error
+        self.site = await JournalNotes(self._journal, SITE_NOTE).get() or self.site
+        for parked in (await JournalNotes(self._journal, PARKED_NOTE).all()).values():
             self._cars[parked.stay] = parked
 
     def __iter__(self) -> Iterator[ParkedCar]:
@@ -693,7 +686,7 @@ class StayBook:
         self.add(parked)
         if self._journal is not None:
             name = PARKED_NOTE + parked.stay.hex()
-            await self._journal.note(name, msgspec.msgpack.encode(parked))
+            await self._journal.note(name, PARKED_NOTE.pack(parked))
         gone = (car for car in self._cars.values() if car.has_left and not car.is_marked_gone)
         departed = [car for car in gone if not (car.promised or car.needs_confirmation)]
         for car in departed[:-LEFT_MAX]:
@@ -703,8 +696,8 @@ class StayBook:
         """Save `site` and the state of some cars, in one step."""
         if self._journal is None:
             return
-        changes = JournalNotes(self._journal, SITE_NOTE, SiteRecord).change("", self.site)
-        changes |= {PARKED_NOTE + car.stay.hex(): msgspec.msgpack.encode(car) for car in cars}
+        changes = SITE_NOTE.change("", self.site)
+        changes |= {PARKED_NOTE + car.stay.hex(): PARKED_NOTE.pack(car) for car in cars}
         await self._journal.note_all(changes)
 
     async def forget(self, parked: ParkedCar) -> None:

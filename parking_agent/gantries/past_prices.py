@@ -6,8 +6,9 @@ import msgspec
 
 from parking_agent.policy import TollPricing
 from tangleway.runtime import Journal, JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-PRICES_NOTE = "toll prices/"
+PRICES_NOTE = NoteKind("toll prices/", TollPricing)
 """Prefix of the journal key of a price list; the time from which it applies follows."""
 
 LIST_PRICE_FIELDS = ("classes", "rates", "time_zone", "holidays", "hours")
@@ -24,7 +25,7 @@ class PastPrices:
     @classmethod
     async def load(cls, journal: Journal, current: TollPricing, *, now_us: int) -> Self:
         """Read the earlier lists, and save the current one if it is new."""
-        notes = JournalNotes(journal, PRICES_NOTE, TollPricing)
+        notes = JournalNotes(journal, PRICES_NOTE)
         lists = {int(since_us): each for since_us, each in (await notes.all()).items()}
         listed = _with_list_prices(TollPricing(classes=current.classes), current)
         if not lists or lists[max(lists)] != listed:

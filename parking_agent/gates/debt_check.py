@@ -29,10 +29,8 @@ from parking_agent.gates.uncollected_tolls import REPAID_NOTE, UNCLEAR_NOTE, Unc
 from tangleway.negotiation import DialogueEnd, DialogueState, ends_us
 from tangleway.runtime import JournalNotes, Runtime
 from tangleway.runtime.journal.archive import sales_without_bills
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.ledger import HiddenError, latest_first
-
-CHECKPOINT_NOTE = "toll debts checked"
-"""Journal key of the latest `DebtCheckpoint`."""
 
 CHECKPOINT_INTERVAL_S = 15.0
 """Interval between checkpoints while there are debts: far less than a node keeps. [real s]"""
@@ -52,6 +50,10 @@ class DebtCheckpoint(msgspec.Struct, frozen=True):
     """The next sequence number of each debtor, by its hexadecimal key."""
 
 
+CHECKPOINT_NOTE = NoteKind("toll debts checked", DebtCheckpoint)
+"""Journal key of the latest `DebtCheckpoint`."""
+
+
 class _History(NamedTuple):
     records: dict[bytes, Records]
     """An account's transactions by id, oldest first."""
@@ -65,7 +67,7 @@ class DebtCheck:
         self._loaded = loaded
         self._book = book
         self._runtime = runtime
-        self._notes = JournalNotes(runtime.journal, CHECKPOINT_NOTE, DebtCheckpoint)
+        self._notes = JournalNotes(runtime.journal, CHECKPOINT_NOTE)
         self._checkpoint = DebtCheckpoint()
         self._repaid = dict(loaded.repaid)
         self._tolls: dict[bytes, list[DialogueState]] = {}  # by payer

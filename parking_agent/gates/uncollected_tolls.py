@@ -7,12 +7,13 @@ from parking_agent.gates.trust_book import TrustBook
 from parking_agent.settings import OfflineSettings
 from tangleway.negotiation import DialogueEnd, DialogueState
 from tangleway.runtime import Entry, Journal
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-REPAID_NOTE = "repaid toll/"
+REPAID_NOTE = NoteKind("repaid toll/", bytes, encoding="bytes")
 """Prefix of the journal key that marks a debt as paid before a restore; its dialogue follows. The
 value is the id of the payment, if that is known."""
 
-UNCLEAR_NOTE = "unclear toll/"
+UNCLEAR_NOTE = NoteKind("unclear toll/", bytes, encoding="bytes")
 """Prefix of the journal key that leaves a debt to staff, because it may have been paid before a
 restore; its dialogue follows."""
 

@@ -19,13 +19,14 @@ from scenarios.schema.service_times import ServiceTimes
 from tangleway.alerts.faults import Faults
 from tangleway.negotiation import Cfp, DialogueState, Opening, Refusal
 from tangleway.runtime import AgentKind, DevicePorts, JournalNotes, Runtime
+from tangleway.runtime.journal.note_kinds import NoteKind
 from vehicle_agent.simulated.roads.road_map import ServiceSeconds
-
-FREE_NOTE = "queue ends"
-"""The journal key of the times by which the booths will have served the cars that have arrived."""
 
 _SAVED_TIMES: Any = int | list[int]
 """Its value; releases without booths have saved a single time. [µs since 1970]"""
+
+FREE_NOTE = NoteKind("queue ends", _SAVED_TIMES)
+"""The journal key of the times by which the booths will have served the cars that have arrived."""
 
 
 class QueuedGateSettings(TollSettings, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -59,7 +60,7 @@ class QueuedGateSeller(TollGateSeller):
 
     async def load_queue(self, runtime: Runtime) -> None:
         """Continue behind the cars that were waiting when the gate stopped."""
-        self._free_us = JournalNotes(runtime.journal, FREE_NOTE, _SAVED_TIMES)
+        self._free_us = JournalNotes(runtime.journal, FREE_NOTE)
         if self._queue is not None and (free_us := await self._free_us.get()):
             times_us = free_us if isinstance(free_us, list) else [free_us]
             now_s = self._clock.story_s()

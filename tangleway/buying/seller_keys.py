@@ -8,8 +8,9 @@ accepts only the successor, so a thief with the old key can no longer sell to it
 from tangleway.buying.buyer import SELLER_NOTE
 from tangleway.buying.sellers import KEY_DIGITS
 from tangleway.runtime import Runtime
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-SUCCESSOR_NOTE = "successor/"
+SUCCESSOR_NOTE = NoteKind("successor/", bytes, encoding="bytes")
 """Prefix of the journal keys for successors, which a node may prune; the replaced key follows,
 hexadecimal."""
 

@@ -10,11 +10,12 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage, VisitorSale, load_sales
+from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage, load_sales
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.runtime import JournalNotes, JournalReader, Runtime, is_journal_missing
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-NOTE = "kiosk seller names"
+NOTE = NoteKind("kiosk seller names", dict[str, str])
 
 
 def _digits_by_name(sellers: Iterable[str]) -> dict[str, str]:
@@ -40,7 +41,7 @@ def will_follow(kiosk: KioskSettings, name: str, *, to: str) -> bool:
 
 async def follow_new_names(runtime: Runtime, sellers: Iterable[str]) -> dict[str, str]:
     """Give open sales their sellers' present names, and return those by the former names."""
-    notes = JournalNotes(runtime.journal, NOTE, dict[str, str])
+    notes = JournalNotes(runtime.journal, NOTE)
     known = await notes.get() or {}
     present = _digits_by_name(sellers)
     renamed = _new_names(known, present)
@@ -49,7 +50,7 @@ async def follow_new_names(runtime: Runtime, sellers: Iterable[str]) -> dict[str
         return renamed
 
     changes = notes.change("", latest)
-    sales = JournalNotes(runtime.journal, SALE_NOTE, VisitorSale)
+    sales = JournalNotes(runtime.journal, SALE_NOTE)
     for sale in await load_sales(runtime.journal) if renamed else ():
         is_open = sale.stage is not SaleStage.ENDED or sale.stay
         if is_open and (name := renamed.get(sale.quote.seller)):

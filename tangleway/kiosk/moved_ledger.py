@@ -13,10 +13,11 @@ from tangleway.kiosk.sales.refunds import REFUNDS_NOTE
 from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage
 from tangleway.runtime import JournalNotes, JournalReader, Runtime, is_journal_missing
 from tangleway.runtime.accounts import KIOSK_REFUNDS_US
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-NETWORK_NOTE = "kiosk network number"
+NETWORK_NOTE = NoteKind("kiosk network number", int)
 
-MOVED_NOTE = "kiosk moved at"
+MOVED_NOTE = NoteKind("kiosk moved at", int)
 """The journal key for the time of the latest move. [µs since 1970]"""
 
 
@@ -39,7 +40,7 @@ def has_open_business(folder: Path) -> bool:
 
 async def has_moved_lately(runtime: Runtime) -> bool:
     """Return whether sales from before the kiosk's latest move can still be refunded."""
-    moved_us = await JournalNotes(runtime.journal, MOVED_NOTE, int).get()
+    moved_us = await JournalNotes(runtime.journal, MOVED_NOTE).get()
     return moved_us is not None and runtime.clock.now_us() < moved_us + KIOSK_REFUNDS_US
 
 
@@ -51,12 +52,12 @@ async def adopt_ledger(runtime: Runtime) -> None:
     if saved == number:
         return
 
-    notes = {NETWORK_NOTE: number}
+    notes = {NETWORK_NOTE.name: number}
     if saved is not None:
-        notes[MOVED_NOTE] = b"%d" % runtime.clock.now_us()
+        notes[MOVED_NOTE.name] = b"%d" % runtime.clock.now_us()
         for name, position in (await journal.notes(REFUNDS_NOTE)).items():
             notes[earlier_refunds_note(int(saved)) + name.removeprefix(REFUNDS_NOTE)] = position
-            notes[name] = b"-1"
+            notes[REFUNDS_NOTE + name.removeprefix(REFUNDS_NOTE)] = b"-1"
         if runtime.wallet.payments is not None:
             await runtime.wallet.payments.forget()
     await journal.note_all(notes)

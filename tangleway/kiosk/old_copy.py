@@ -28,9 +28,7 @@ from tangleway.runtime import (
     reclaim_lost_holds,
     search_holds_again,
 )
-
-GAP_NOTE = "kiosk gap/"
-"""Prefix of the journal keys for gaps; the time of the gap's first payment follows."""
+from tangleway.runtime.journal.note_kinds import NoteKind
 
 CHECK_INTERVAL_S = 10.0
 """Interval between two checks for a second kiosk, each a single request to the node. [real s]"""
@@ -66,6 +64,10 @@ class JournalGap(msgspec.Struct, frozen=True, kw_only=True):
         )
 
 
+GAP_NOTE = NoteKind("kiosk gap/", JournalGap)
+"""Prefix of the journal keys for gaps; the time of the gap's first payment follows."""
+
+
 async def continue_from_copy(runtime: Runtime) -> None:
     """Save and log the gap of a journal that is an old copy; do nothing for the latest journal.
 
@@ -81,7 +83,7 @@ async def continue_from_copy(runtime: Runtime) -> None:
         return
 
     gap = await _find_gap(signed, runtime)
-    await JournalNotes(runtime.journal, GAP_NOTE, JournalGap).set(str(gap.first_us), gap)
+    await JournalNotes(runtime.journal, GAP_NOTE).set(str(gap.first_us), gap)
     runtime.log.warning("older copy", message=gap.statement(), spent=gap.spent)
     await search_holds_again(runtime)
     await signed.catch_up()

@@ -18,11 +18,12 @@ from tangleway.runtime import (
     remove_marker,
     require_journal,
 )
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.settings import read_key, write_key
 
 KEY_FILE = "kiosk.key"
 
-FINGERPRINT_NOTE = "kiosk key"
+FINGERPRINT_NOTE = NoteKind("kiosk key", bytes, encoding="bytes")
 """Journal key of the fingerprint; the first start that finds none saves it."""
 
 
@@ -52,7 +53,7 @@ async def load_or_create_secret(folder: Path, journal: Journal) -> bytes:
 
     secret = read_key(file).seed
     if saved != (fingerprint := _fingerprint(secret)):
-        await journal.note(FINGERPRINT_NOTE, fingerprint)
+        await journal.note(FINGERPRINT_NOTE.name, fingerprint)
     remove_marker(file)
     return secret
 

@@ -25,11 +25,9 @@ from tangleway.alerts.problem import Problem
 from tangleway.runtime.discovery import Telemetry
 from tangleway.runtime.disk_reserve import FULL_BYTES
 from tangleway.runtime.errors import JournalUnavailableError
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
 from tangleway.runtime.runtime import Runtime
-
-SAMPLES_NOTE = "disk/free"
-"""Name of the journal entry with the samples, oldest first."""
 
 DAY_US = 24 * S_PER_HOUR * US_PER_S
 
@@ -56,6 +54,10 @@ class DiskSample(NamedTuple):
 
     at_us: int
     free_bytes: int
+
+
+SAMPLES_NOTE = NoteKind("disk/free", list[DiskSample])
+"""Name of the journal entry with the samples, oldest first."""
 
 
 def days_left(samples: Sequence[DiskSample], free_bytes: int) -> int | None:
@@ -92,7 +94,7 @@ def unusable_disk(folder: Path, *, least_bytes: int = FULL_BYTES) -> Problem | N
 
 async def saved_samples(journal: NoteStore) -> list[DiskSample]:
     """Return the samples in a journal, oldest first."""
-    return await JournalNotes(journal, SAMPLES_NOTE, list[DiskSample]).get() or []
+    return await JournalNotes(journal, SAMPLES_NOTE).get() or []
 
 
 def disk_problem(folder: Path, samples: Sequence[DiskSample]) -> Problem | None:
@@ -108,7 +110,7 @@ async def watch_disk(runtime: Runtime, telemetry: Telemetry) -> None:
     if runtime.folder is None or runtime.settings.clock.epoch_us:
         await asyncio.Event().wait()  # Simulations have no disk, and scenarios end soon.
         return
-    notes = JournalNotes(runtime.journal, SAMPLES_NOTE, list[DiskSample])
+    notes = JournalNotes(runtime.journal, SAMPLES_NOTE)
     samples = await notes.get() or []
     next_warning_us = 0
 

@@ -7,10 +7,12 @@ example after the network's password was changed.
 from contextlib import suppress
 
 from tangleway.runtime.errors import EndpointError, EndpointInUseError, JournalUnavailableError
+from tangleway.runtime.journal.note_kinds import NoteKind, forget_damaged
+from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.links import Listener
 from tangleway.runtime.runtime import Runtime
 
-PORT_NOTE = "listen/port"
+PORT_NOTE = NoteKind("listen/port", str, encoding="text", if_damaged=forget_damaged)
 """Journal key of the port at which the agent has last listened."""
 
 
@@ -24,8 +26,8 @@ async def listen_as_before(runtime: Runtime, endpoint: str) -> Listener:
     if not endpoint.endswith(":*"):
         return runtime.transport.listen(endpoint, runtime.key_pair)
 
-    if port := (await runtime.journal.notes(PORT_NOTE)).get(PORT_NOTE):
-        earlier = endpoint.removesuffix("*") + port.decode(errors="replace")
+    if port := await JournalNotes(runtime.journal, PORT_NOTE).get():
+        earlier = endpoint.removesuffix("*") + port
         try:
             return runtime.transport.listen(earlier, runtime.key_pair)
         except EndpointInUseError:
@@ -35,5 +37,5 @@ async def listen_as_before(runtime: Runtime, endpoint: str) -> Listener:
 
     listener = runtime.transport.listen(endpoint, runtime.key_pair)
     with suppress(JournalUnavailableError):  # The first sale reports a full disk.
-        await runtime.journal.note(PORT_NOTE, listener.endpoint.rpartition(":")[2].encode())
+        await JournalNotes(runtime.journal, PORT_NOTE).set("", listener.endpoint.rpartition(":")[2])
     return listener

@@ -15,6 +15,7 @@ from ledger_core import InputError
 from tangleway.basics.quantity_text import kw_text
 from tangleway.negotiation import Cause, Cfp, Refusal
 from tangleway.runtime.journal.journal import Journal
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.settings import AgentSettings
 
@@ -36,7 +37,7 @@ class SellerChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
         return msgspec.structs.replace(earlier, **msgspec.to_builtins(self))
 
 
-CHANGE_NOTE = "seller change"
+CHANGE_NOTE = NoteKind("seller change", SellerChange)
 """Journal key of the sum of a seller's changes."""
 
 
@@ -115,13 +116,13 @@ def check_change(settings: object, change: SellerChange) -> None:
 
 async def load_change(journal: Journal) -> SellerChange:
     """Return the sum of the changes in a seller's journal."""
-    return await JournalNotes(journal, CHANGE_NOTE, SellerChange).get() or SellerChange()
+    return await JournalNotes(journal, CHANGE_NOTE).get() or SellerChange()
 
 
 async def save_change(journal: Journal, change: SellerChange) -> None:
     """Add a change to a seller's journal. A stopped seller applies it when it starts."""
     total = change.after(await load_change(journal))
-    await JournalNotes(journal, CHANGE_NOTE, SellerChange).set("", total)
+    await JournalNotes(journal, CHANGE_NOTE).set("", total)
 
 
 class _Attached(NamedTuple):

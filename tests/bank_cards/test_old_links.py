@@ -9,6 +9,7 @@ import pytest
 from tangleway.kiosk.bank import payment_links, stripe
 from tests.support.kiosk.bank_card_town import MILL, SECRET, Street, Visitor, open_street
 from tests.support.kiosk.stripe_account import Session
+from tests.support.old_journals import plant
 
 MARK = hmac.digest(SECRET, b"bank links ", "sha256").hex()[:32]
 """What a1c7b6cc has stored with the links of this kiosk."""
@@ -23,11 +24,12 @@ async def street(tmp_path: Path) -> AsyncIterator[Street]:
 async def upgrade(street: Street) -> None:
     """Start the kiosk again, with the journal entries of one that has used links."""
     await street.kill()
-    await street.town.journals["kiosk"].note_all(
+    await plant(
+        street.town.journals["kiosk"],
         {
             "kiosk bank links read": b"%d" % street.town.clock.now_us(),
             "kiosk bank offer/0123456789abcdef": b"{}",
-        }
+        },
     )
     await street.start()
 

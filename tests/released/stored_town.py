@@ -6,7 +6,7 @@ import msgspec
 
 from ledger_core import parse_records
 from tangleway.runtime import Entry, JournalChunk, JournalVoucher, MemoryJournal
-from tests.support.old_journals import convert_all
+from tests.support.old_journals import convert_all, plant
 from tests.support.town.town import Town
 
 Session = tuple[Entry, list[JournalChunk], list[JournalVoucher]]
@@ -21,7 +21,7 @@ async def town_of(left: dict, town: Town, *, outage_s: float) -> Town:
     for agent, saved in left["journals"].items():
         journal = town.journals[agent] = MemoryJournal()
         journal._boots = saved["boots"]
-        await journal.note_all(msgspec.convert(saved["notes"], dict[str, bytes]))
+        await plant(journal, msgspec.convert(saved["notes"], dict[str, bytes]))
         for entry, chunks, vouchers in msgspec.convert(saved["sessions"], list[Session]):
             await journal.save(entry, chunks=chunks, vouchers=vouchers)
 

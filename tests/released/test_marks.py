@@ -13,6 +13,7 @@ from tangleway.runtime import MemoryJournal, pass_turns
 from tangleway.runtime.clock import ManualClock
 from tests.released.marks import CONNECTION_W, DOUBTS, METER
 from tests.released.releases import recorded
+from tests.support.old_journals import plant
 from tests.support.patience import beside
 
 LEFT = recorded("marks")
@@ -21,7 +22,7 @@ LEFT = recorded("marks")
 
 async def limit_during_an_export_w(notes):
     clock, journal = ManualClock(), MemoryJournal()
-    await journal.note_all({name: text.encode() for name, text in notes.items()})
+    await plant(journal, {name: text.encode() for name, text in notes.items()})
     capacity = ImportCapacity(CONNECTION_W, clock=clock)
     setup = ConnectionSetup(options={}, clock=clock, random=random.Random(1))
     meter = BuildingMeter(METER, capacity, setup=setup, outlets_w=lambda: 0, journal=journal)

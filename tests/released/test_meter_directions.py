@@ -5,6 +5,7 @@ import pytest
 from tangleway.runtime import MemoryJournal
 from tests.released.meter_directions import CASES, FUSE_A, STEP_S, play
 from tests.released.releases import recorded
+from tests.support.old_journals import plant
 
 LEFT = recorded("meter_directions")
 """Recorded by `meter_directions.py` with each release."""
@@ -17,7 +18,7 @@ UNTRUSTED = {name for name in LEFT if name.startswith(("untested", "one test"))}
 
 async def journal_of(name):
     journal = MemoryJournal()
-    await journal.note_all({key: text.encode() for key, text in LEFT[name].items()})
+    await plant(journal, {key: text.encode() for key, text in LEFT[name].items()})
     return journal
 
 

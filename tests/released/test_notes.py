@@ -33,7 +33,7 @@ KINDS = {
     "ocpp16/": StartedTransaction,
     feeder.CREDIT_NOTE: dict[str, float],
     journal.FORGOTTEN_NOTE: journal.ForgottenSales,
-    journal.RECEIPT_NOTE: receipt_notes.ReceiptNote,
+    receipt_notes.RECEIPT_NOTE: receipt_notes.ReceiptNote,
     receipt_notes.SIGNED_NOTE: tuple[SignedValue, ...],
     learned_quirks.NOTE: learned_quirks.LearnedQuirks,
     power_sharing.LIMIT_NOTE: power_sharing.SavedLimit,

@@ -7,6 +7,7 @@ from ledger_core import parse_records
 from tangleway.runtime import MemoryJournal
 from tests.released.releases import record_file, record_files
 from tests.released.wishes import Night, charge_request
+from tests.support.old_journals import plant
 from tests.support.town.home_car import HomeCar
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, Town
@@ -25,7 +26,7 @@ async def test_home_charge_continues_after_an_upgrade_and_keeps_its_spending_lim
     for name, entries in night.entries.items():
         journal = town.journals[name] = MemoryJournal()
         await journal.boot_number()
-        await journal.note_all(night.notes[name])
+        await plant(journal, night.notes[name])
         for entry in entries:
             await journal.save(entry)
 

@@ -2,7 +2,9 @@
 
 import sqlite3
 from contextlib import closing
+from unittest import mock
 
+from tangleway.runtime.journal import note_kinds
 from tangleway.upgrades.journals import convert_journal
 
 TABLES = """
@@ -13,6 +15,12 @@ TABLES = """
 """
 
 
+async def plant(journal, notes):
+    """Save notes whose kinds today's code may not declare."""
+    with mock.patch.object(note_kinds, "_prefixes", ("",)):
+        await journal.note_all(notes)
+
+
 async def convert(journal, *, now_us=1):
     before = await journal.notes("")
     dialogues = [(each.dialogue, each.snapshot) for each in await journal.sessions()]
@@ -21,7 +29,7 @@ async def convert(journal, *, now_us=1):
         file.executemany("INSERT INTO note VALUES (?, ?)", before.items())
         file.executemany("INSERT INTO dialogue VALUES (?, ?)", dialogues)
         convert_journal(file, now_us=now_us)
-        await journal.note_all(dict.fromkeys(before) | dict(file.execute("SELECT * FROM note")))
+        await plant(journal, dict.fromkeys(before) | dict(file.execute("SELECT * FROM note")))
     return journal
 
 

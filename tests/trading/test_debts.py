@@ -35,7 +35,7 @@ from tangleway.runtime.errors import DeviceFailedError
 from tangleway.runtime.sessions.receipts import ReceiptFetcher
 from tests.support.dashboard.page_text import lines_of, text
 from tests.support.dashboard.received import at, model_of, news
-from tests.support.old_journals import convert_all
+from tests.support.old_journals import convert_all, plant
 from tests.support.town.purchases import paid
 from tests.support.town.shopper import CHARGE, shopper
 from tests.support.town.shops import charger, gate, open_shop
@@ -195,7 +195,7 @@ async def test_refund_saved_by_an_old_release_is_paid_once(town: Town, state: st
     if state == "accepted":
         await town.ledger.submit(note.reshape(1))
     refund["note"] = b"" if state == "unsigned" else note.tobytes()
-    await town.journals["gate"].note(f"refund/{entry.dialogue}", msgspec.msgpack.encode(refund))
+    await plant(town.journals["gate"], {f"refund/{entry.dialogue}": msgspec.msgpack.encode(refund)})
     await convert_all(town)
 
     async with town.playing(), open_shop(town, gate()):
@@ -226,7 +226,7 @@ async def test_ecash_purchase_and_payout_left_unfinished_by_an_old_release_are_c
         payment = await payment_for(town, number, valid_for=10_000)
         frame = msgspec.msgpack.encode(Purchase(payment.tobytes(), (number,), epoch))
         asked = {f"till/asked/{request_id_of(frame).hex()}": frame}
-        await till.journal.note_all(asked | notes_of_sale(payment, TokenSale(epoch, False)))
+        await plant(till.journal, asked | notes_of_sale(payment, TokenSale(epoch, False)))
 
     await town.clock.advance(offline_s)
     async with town.playing(), open_till(town):

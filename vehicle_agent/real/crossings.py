@@ -20,15 +20,13 @@ from tangleway.basics.plate_text import plate_hash
 from tangleway.buying import PurchaseOrder, Visit, VisitRecord
 from tangleway.negotiation import CarDetails, Opening
 from tangleway.runtime import Advert, BuyerSession, JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteKind
 from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.listed_sellers import ListedSellers, list_entry
 from vehicle_agent.real.owner_lines import OwnerLines, seller_name
 from vehicle_agent.real.places import StartTask
 from vehicle_agent.real.settings import CarSettings
 from vehicle_agent.real.tolls import COUNTS_AS_PAID_US
-
-CROSSING_NOTE = "crossing/"
-"""Prefix of the journal key of a `_SavedCrossing`; its time and its gantry follow."""
 
 OWED_DAYS = 30
 """How long a car tries to pay: as long as a gantry keeps the crossing."""
@@ -53,6 +51,10 @@ class _SavedCrossing(msgspec.Struct, kw_only=True):
     is_paid: bool = False
     is_returned: bool = False
     """Whether a call has returned it as paid."""
+
+
+CROSSING_NOTE = NoteKind("crossing/", _SavedCrossing)
+"""Prefix of the journal key of a `_SavedCrossing`; its time and its gantry follow."""
 
 
 @dataclass(eq=False)
@@ -98,7 +100,7 @@ class GantryCrossings:
         self._buyer = buyer
         self._runtime = buyer.runtime
         self._clock = buyer.runtime.clock
-        self._notes = JournalNotes(buyer.runtime.journal, CROSSING_NOTE, _SavedCrossing)
+        self._notes = JournalNotes(buyer.runtime.journal, CROSSING_NOTE)
         self._crossings: list[Crossing] = []
 
     async def load(self, resumed: Collection[BuyerSession]) -> None:

@@ -3,8 +3,9 @@
 from tangleway.buying import SOLD_BY
 from tangleway.negotiation import Service
 from tangleway.runtime import Advert, JournalNotes, Runtime
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-ADVERT_NOTE = "toll advert/"
+ADVERT_NOTE = NoteKind("toll advert/", Advert)
 """Prefix of the journal key of a saved advert; the seller's name follows."""
 
 
@@ -18,7 +19,7 @@ class SavedTollAdverts:
 
     def __init__(self, runtime: Runtime) -> None:
         self._discovery = runtime.discovery
-        self._notes = JournalNotes(runtime.journal, ADVERT_NOTE, Advert)
+        self._notes = JournalNotes(runtime.journal, ADVERT_NOTE)
         self._saved: dict[str, Advert] = {}
 
     async def load(self) -> None:

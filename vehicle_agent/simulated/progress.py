@@ -15,14 +15,12 @@ from ledger_core.units import US_PER_S
 from tangleway.buying import CarParkStay, PurchaseOrder, Visit, VisitRecord, cost_of
 from tangleway.negotiation import DialogueState, Role, Service
 from tangleway.runtime import BuyerSession, Runtime
+from tangleway.runtime.journal.note_kinds import NoteKind
 from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.needs import Charge, Itinerary, Leave, Park, Step
 from vehicle_agent.simulated.step_sums import other_digests, sums_in
 
-NOTE = "progress"
-"""Name of the journal entry."""
-
-ITINERARY_NOTE = "itinerary/"
+ITINERARY_NOTE = NoteKind("itinerary/", Itinerary)
 """Prefix of the journal key for the itinerary. The itinerary's digest follows it."""
 
 
@@ -75,6 +73,10 @@ class Progress(msgspec.Struct, frozen=True, kw_only=True):
     """When the itinerary was started. [µs since 1970]"""
 
 
+NOTE = NoteKind("progress", Progress)
+"""Name of the journal entry."""
+
+
 def has_left(memory: DialogueState) -> bool:
     """Return whether a car has paid for its whole stay, and the car park has let it out."""
     return memory.has_left
@@ -96,7 +98,7 @@ class ProgressStore:
         self._runtime = runtime
         self._car = car
         self._itinerary = itinerary
-        self._encoded_itinerary = msgspec.json.encode(itinerary)
+        self._encoded_itinerary = ITINERARY_NOTE.pack(itinerary)
         self.now = Progress(
             itinerary=sha256(self._encoded_itinerary).hexdigest(),
             place=car.place,
@@ -143,7 +145,7 @@ class ProgressStore:
         await self.write()
         # Delete other itineraries only now, when the saved progress no longer refers to them.
         for name in stored.keys() - {ITINERARY_NOTE + self.now.itinerary}:
-            await journal.note(name, None)
+            await journal.note_all(ITINERARY_NOTE.deleting([name]))
 
     def _is_same_itinerary(self, digest: str, stored: bytes | None) -> bool:
         """Return whether a digest belongs to this itinerary.
@@ -285,7 +287,7 @@ class ProgressStore:
         clock = self._runtime.clock
         changes |= {"noted_s": clock.story_s(), "noted_us": clock.now_us()}
         self.now = msgspec.structs.replace(self.now, **changes)
-        await self._runtime.journal.note(NOTE, msgspec.json.encode(self.now))
+        await self._runtime.journal.note(NOTE.name, NOTE.pack(self.now))
 
     async def end(self, *, is_complete: bool) -> None:
         """Save that the car has finished its itinerary, so that the next start buys nothing again.
@@ -298,7 +300,7 @@ class ProgressStore:
             step = max(len(self._itinerary), self.now.step)
             await self.write(step=step, passed=(), visit=None)
         else:
-            await self._runtime.journal.note(NOTE, None)
+            await self._runtime.journal.note(NOTE.name, None)
 
     async def _has_bought(self) -> bool:
         entries = await self._runtime.journal.sessions()

@@ -4,8 +4,9 @@ from collections.abc import Mapping
 
 from charger_agent.drivers.agent_ports import DriverNotes
 from tangleway.runtime import JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-NOTE = "ocpp_originals/"
+NOTE = NoteKind("ocpp_originals/", dict[str, str], of_driver=True)
 """Prefix of the journal key. The station's identity follows it."""
 
 
@@ -13,7 +14,7 @@ class OriginalSettings:
     """The saved settings of one station, by key; in OCPP 2.0.1, by `Component.Variable`."""
 
     def __init__(self, identity: str, notes: DriverNotes) -> None:
-        self._note = JournalNotes(notes, NOTE + identity, dict[str, str])
+        self._note = JournalNotes(notes, NOTE.of(identity))
 
     async def load(self) -> dict[str, str]:
         return await self._note.get() or {}

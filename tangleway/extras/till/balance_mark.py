@@ -8,17 +8,13 @@ ledger. If the balance differs at a start, the till reads its history from that 
 the sales that it finds. If the node has pruned that history, only the latest journal has them.
 """
 
-from collections.abc import Mapping
-
 import msgspec
 
 from ledger_core import ZERO, Kind, Records
 from tangleway.extras.till.key_epochs import issue_at
 from tangleway.extras.till.sold_tokens import TokenSale, notes_of_sale, sale_of
 from tangleway.runtime import Forgotten, Found, JournalNotes, Runtime, latest_first
-
-MARK_NOTE = "till/balance"
-"""Journal key of the mark."""
+from tangleway.runtime.journal.note_kinds import NoteChanges, NoteKind
 
 
 class _Mark(msgspec.Struct, frozen=True):
@@ -28,6 +24,10 @@ class _Mark(msgspec.Struct, frozen=True):
     """The balance after all sales and payouts in the journal. [base units]"""
     position: int
     """The journal has all sales up to this position on the ledger."""
+
+
+MARK_NOTE = NoteKind("till/balance", _Mark)
+"""Journal key of the mark."""
 
 
 class BalanceMark:
@@ -42,9 +42,9 @@ class BalanceMark:
         self._runtime = runtime
         self._account = runtime.wallet.public_key
         self._price_min = price_min
-        self._notes = JournalNotes(runtime.journal, MARK_NOTE, _Mark)
+        self._notes = JournalNotes(runtime.journal, MARK_NOTE)
 
-    async def changed_by(self, amount: int) -> Mapping[str, bytes | None]:
+    async def changed_by(self, amount: int) -> NoteChanges:
         """Return the journal entry to save together with a sale, or with a payout (negative)."""
         mark = await self._notes.get()
         if mark is None:

@@ -7,20 +7,18 @@ The payment has expired by then.
 The signatures are stored in the same way, so that a repeated purchase costs no second signing.
 """
 
-from collections.abc import Mapping
 from typing import NamedTuple
-
-import msgspec
 
 from ledger_core import Records, record_ids
 from tangleway.extras.till.key_epochs import issue_at
 from tangleway.runtime import Journal
+from tangleway.runtime.journal.note_kinds import NoteChanges, NoteKind, NoteName, ValueT
 
-SALES = "sale/"
-"""The part of a sale's journal key between the epoch and the payment's id."""
+SALES = NoteKind("till/{}sale/", str, encoding="text")
+"""Prefix of a sale's journal key, with its epoch and a slash; the payment's id follows."""
 
-SIGNATURES = "signed/"
-"""The same part of the journal key of a sale's signatures."""
+SIGNATURES = NoteKind("till/{}signed/", tuple[bytes, ...], encoding="msgpack")
+"""The same for a sale's signatures."""
 
 
 class TokenSale(NamedTuple):
@@ -50,7 +48,7 @@ async def sale_of(payment: Records, journal: Journal) -> TokenSale | None:
     return TokenSale(int(epoch), flag == b"1")
 
 
-def notes_of_sale(payment: Records, sale: TokenSale | None) -> Mapping[str, bytes | None]:
+def notes_of_sale(payment: Records, sale: TokenSale | None) -> NoteChanges:
     """Return the journal entry that saves a sale, or deletes it.
 
     Args:
@@ -64,16 +62,17 @@ async def signatures_of(payment: Records, journal: Journal) -> tuple[bytes, ...]
     """Return the signatures that a payment has bought; None if they are not saved."""
     name = _entry_name(SIGNATURES, payment)
     entry = (await journal.notes(name)).get(name)
-    return None if entry is None else msgspec.msgpack.decode(entry, type=tuple[bytes, ...])
+    return None if entry is None else SIGNATURES.unpack(name, entry)
 
 
 async def save_signatures(
     payment: Records, signatures: tuple[bytes, ...], journal: Journal
 ) -> None:
     """Save the signatures that a payment has bought."""
-    await journal.note(_entry_name(SIGNATURES, payment), msgspec.msgpack.encode(signatures))
+    await journal.note(_entry_name(SIGNATURES, payment), SIGNATURES.pack(signatures))
 
 
-def _entry_name(kind: str, payment: Records) -> str:
+def _entry_name(kind: NoteKind[ValueT], payment: Records) -> NoteName:
     epoch = issue_at(int(payment["issued_at"]))
-    return f"till/{epoch}/{kind}{record_ids(payment)[0].tobytes().hex()}"
+    payment_id: bytes = record_ids(payment)[0].tobytes()
+    return kind.of(f"{epoch}/") + payment_id.hex()

@@ -1,8 +1,9 @@
 """A car's journal entries about tokens, cached in memory."""
 
-from collections.abc import Mapping
+from typing import Any
 
 from tangleway.runtime import Journal
+from tangleway.runtime.journal.note_kinds import NoteChanges, NoteKind, NoteName
 
 NOTES = "tokens/"
 """Prefix of all journal keys for tokens."""
@@ -22,12 +23,13 @@ class TokenNotes:
     async def get(self, name: str) -> bytes | None:
         return (await self._all_entries()).get(name)
 
-    async def starting_with(self, prefix: str) -> dict[str, bytes]:
+    async def starting_with(self, prefix: NoteKind[Any]) -> dict[NoteName, bytes]:
         """Return the entries whose keys start with a prefix, in order."""
         known = await self._all_entries()
-        return {name: known[name] for name in sorted(known) if name.startswith(prefix)}
+        names = (name for name in sorted(known) if name.startswith(prefix))
+        return {prefix + name.removeprefix(prefix): known[name] for name in names}
 
-    async def save(self, notes: Mapping[str, bytes | None]) -> None:
+    async def save(self, notes: NoteChanges) -> None:
         """Save or delete several entries at once; the changes are durable when this returns.
 
         Args:

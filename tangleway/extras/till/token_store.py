@@ -20,7 +20,7 @@ purchase, and goes into its secret.
 
 import asyncio
 import contextlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from hashlib import sha512
 
 import msgspec
@@ -48,22 +48,18 @@ from tangleway.extras.till.messages import (
 from tangleway.extras.till.till import TILL_ROLE
 from tangleway.extras.till.token_notes import TokenNotes
 from tangleway.runtime import NO_NOTES, Advert, Connection, Runtime, Wallet
+from tangleway.runtime.journal.note_kinds import NoteChanges, NoteKind, NoteName
 
-NEXT_NOTE = "tokens/next"
+NEXT_NOTE = NoteKind("tokens/next", int)
 """Journal key of the first unused token number."""
 
-HELD_NOTE = "tokens/held/"
+HELD_NOTE = NoteKind("tokens/held/", Token, encoding="msgpack")
 """Prefix of the journal keys of unspent tokens, followed by their number."""
 
-CHANGE_NOTE = "tokens/change/"
+CHANGE_NOTE = NoteKind("tokens/change/", Token, encoding="msgpack")
 """Prefix of the journal keys of unspent change. Several pieces of change together are worth one
 token."""
 
-ASKED_NOTE = "tokens/asked/"
-"""Prefix of the journal keys of unanswered requests."""
-
-TILL_NOTE = "tokens/till"
-"""Journal key of the till that the car trusts."""
 
 PACKS_AHEAD = 2
 """Number of packs of tokens that a car has in stock: one for the next trip, and one more until new
@@ -94,6 +90,10 @@ class _PendingRequest(msgspec.Struct, frozen=True, array_like=True):
     earlier versions, which derived tokens only from their numbers."""
 
 
+ASKED_NOTE = NoteKind("tokens/asked/", _PendingRequest, encoding="msgpack")
+"""Prefix of the journal keys of unanswered requests."""
+
+
 class _KnownTill(msgspec.Struct, frozen=True, array_like=True):
     """The till that the car trusts. Another till with the same name is refused."""
 
@@ -118,6 +118,10 @@ class _KnownTill(msgspec.Struct, frozen=True, array_like=True):
         """Return the key that verifies an epoch's tokens or change."""
         token_key, change_key = self.keys.get(issue, (self.signs_with, b""))
         return PublicKey.decode(change_key if is_change else token_key)
+
+
+TILL_NOTE = NoteKind("tokens/till", _KnownTill, encoding="msgpack")
+"""Journal key of the till that the car trusts."""
 
 
 class TokenStore:
@@ -360,7 +364,7 @@ class TokenStore:
         till = await self._current_till()
         next_number = int(await self._notes.get(NEXT_NOTE) or b"1")
         numbers = tuple(range(next_number, next_number + count + change))
-        next_entry = {NEXT_NOTE: str(next_number + len(numbers)).encode()}
+        next_entry = NEXT_NOTE.change("", next_number + len(numbers))
         amount = count * till.value + change * till.value // max(1, till.change)
 
         # Tokens are derived from the sequence number of their payment, so both are made together.
@@ -396,15 +400,13 @@ class TokenStore:
             await asyncio.sleep(0)  # Let other tasks run.
         return tuple(hidden)
 
-    async def _send_request(
-        self, request: _PendingRequest, notes: Mapping[str, bytes] = NO_NOTES
-    ) -> None:
+    async def _send_request(self, request: _PendingRequest, notes: NoteChanges = NO_NOTES) -> None:
         """Save a request together with other journal entries, and send it."""
-        name = f"{ASKED_NOTE}{request_id_of(request.frame).hex()}"
-        await self._notes.save({**notes, name: msgspec.msgpack.encode(request)})
+        name = ASKED_NOTE + request_id_of(request.frame).hex()
+        await self._notes.save({**notes, name: ASKED_NOTE.pack(request)})
         await self._complete_request(name, request)
 
-    async def _complete_request(self, name: str, request: _PendingRequest) -> None:
+    async def _complete_request(self, name: NoteName, request: _PendingRequest) -> None:
         """Repeat a request until it is answered, and process the answer."""
         question = read_question(request.frame)
         spent = list(_spent_token_names(question, request.numbers))
@@ -431,14 +433,14 @@ class TokenStore:
 
     async def _signed_token_entries(
         self, purchase: Purchase, request: _PendingRequest, signatures: Sequence[bytes]
-    ) -> dict[str, bytes | None]:
+    ) -> dict[NoteName, bytes | None]:
         """Return the journal entries of bought tokens."""
         till = await self._trusted_till()
         numbers = request.numbers
         count = len(purchase.blinded)
         # Earlier versions derived tokens from their numbers.
         places = range(len(numbers)) if request.origin else numbers
-        notes: dict[str, bytes | None] = {}
+        notes: dict[NoteName, bytes | None] = {}
 
         # A purchase lists its `count` whole tokens first, then its change.
         for is_change, part in ((False, slice(count)), (True, slice(count, None))):
@@ -507,7 +509,7 @@ class TokenStore:
             await self._check_has_no_tokens(known)
 
         found = await self._find_till()
-        await self._notes.save({TILL_NOTE: msgspec.msgpack.encode(found)})
+        await self._notes.save(TILL_NOTE.change("", found))
         return found
 
     def _matches_settings(self, name: str, public_key: bytes) -> bool:
@@ -571,7 +573,7 @@ class TokenStore:
             keys={epoch: known for epoch, known in keys.items() if epoch >= issue - GOOD_FOR},
         )
         if current != till:
-            await self._notes.save({TILL_NOTE: msgspec.msgpack.encode(current)})
+            await self._notes.save(TILL_NOTE.change("", current))
             self._till = current
         return current
 
@@ -597,7 +599,9 @@ def _origin_of(account: bytes, sequence: int) -> bytes:
     return account + sequence.to_bytes(8, "big")
 
 
-def _spent_token_names(question: Question, numbers: Sequence[int]) -> Iterator[tuple[bytes, str]]:
+def _spent_token_names(
+    question: Question, numbers: Sequence[int]
+) -> Iterator[tuple[bytes, NoteName]]:
     """Yield the id and journal key of each spent token."""
     if isinstance(question, Redemption):
         for number, token in zip(numbers, question.tokens, strict=True):
@@ -608,6 +612,6 @@ def _read_token(entry: bytes) -> Token:
     return msgspec.msgpack.decode(entry, type=Token)
 
 
-def _token_entry_name(number: int, *, is_change: bool) -> str:
+def _token_entry_name(number: int, *, is_change: bool) -> NoteName:
     """Return the journal key of a token."""
-    return f"{CHANGE_NOTE if is_change else HELD_NOTE}{number:012}"
+    return (CHANGE_NOTE if is_change else HELD_NOTE) + f"{number:012}"

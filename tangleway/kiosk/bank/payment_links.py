@@ -6,13 +6,14 @@ has never had a link does not ask the provider.
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.kiosk.bank.provider import BankProvider, PaymentPage, PaymentStatus, ProviderError
-from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
+from tangleway.kiosk.bank.records import PAYMENT_NOTE
 from tangleway.runtime import JournalNotes, Runtime
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-OFFER_NOTE = "kiosk bank offer/"
+OFFER_NOTE = NoteKind("kiosk bank offer/", bytes, encoding="bytes")
 """The prefix of the journal entries with the prices that were offered on links."""
 
-READ_NOTE = "kiosk bank links read"
+READ_NOTE = NoteKind("kiosk bank links read", int)
 """The journal's entry with the time up to which all payments on links are known. It is by the
 provider's clock, because the kiosk's may be wrong, or be corrected during an outage."""
 
@@ -37,7 +38,7 @@ class OldLinks:
         self._journal = runtime.journal
         self._provider = provider
         self._mark = mark
-        self._read_note = JournalNotes(runtime.journal, READ_NOTE, int)
+        self._read_note = JournalNotes(runtime.journal, READ_NOTE)
         self._read_us = 0
         self._asked_us = 0
         self.sales: dict[str, str] = {}
@@ -47,10 +48,10 @@ class OldLinks:
         self._read_us = await self._read_note.get() or 0
         if not self._read_us:
             return
-        payments = await JournalNotes(self._journal, PAYMENT_NOTE, BankPayment).all()
+        payments = await JournalNotes(self._journal, PAYMENT_NOTE).all()
         self.sales = {each.page.id: number for number, each in payments.items() if each.page}
         if offers := await self._journal.notes(OFFER_NOTE):
-            await self._journal.note_all(dict.fromkeys(offers))
+            await self._journal.note_all(OFFER_NOTE.deleting(offers))
 
     async def release_payments(self) -> None:
         """Release the payments that have no sale, if it is time to look for them.

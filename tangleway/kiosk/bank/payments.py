@@ -72,8 +72,8 @@ class BankPayments:
         self._journal = runtime.journal
         self._clock = runtime.clock
         self._log = runtime.log
-        self.records = JournalNotes(runtime.journal, PAYMENT_NOTE, BankPayment)
-        self.archive = JournalNotes(runtime.journal, ARCHIVE_NOTE, BankPayment)
+        self.records = JournalNotes(runtime.journal, PAYMENT_NOTE)
+        self.archive = JournalNotes(runtime.journal, ARCHIVE_NOTE)
         self._locks = WeakValueDictionary[str, asyncio.Lock]()
         self.problems = PaymentAlerts(runtime.clock)
 

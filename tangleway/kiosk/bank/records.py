@@ -7,12 +7,7 @@ import msgspec
 from tangleway.kiosk.bank.provider import PageOrder, PaymentPage
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.runtime import JournalDamagedError, JournalReader
-
-PAYMENT_NOTE = "kiosk bank payment/"
-"""The prefix of a payment's journal entry; the number of its sale follows."""
-
-ARCHIVE_NOTE = "kiosk bank archive/"
-"""The same for a payment whose sale was deleted. It is kept for the operator's accounts."""
+from tangleway.runtime.journal.note_kinds import NoteKind
 
 
 class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
@@ -107,6 +102,13 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     def payment_ids(self) -> str:
         """The provider's ids of all `parts`, separated by spaces."""
         return " ".join(each.payment_id for each in self.parts)
+
+
+PAYMENT_NOTE = NoteKind("kiosk bank payment/", BankPayment)
+"""The prefix of a payment's journal entry; the number of its sale follows."""
+
+ARCHIVE_NOTE = NoteKind("kiosk bank archive/", BankPayment)
+"""The same for a payment whose sale was deleted. It is kept for the operator's accounts."""
 
 
 def stored_bank_payments(folder: Path) -> list[BankPayment]:

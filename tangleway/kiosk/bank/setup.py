@@ -12,7 +12,7 @@ from tangleway.alerts.kinds.bank import TEST_KEY
 from tangleway.kiosk.bank.books import BankBooks
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.bank.provider import KeyMode
-from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
+from tangleway.kiosk.bank.records import PAYMENT_NOTE
 from tangleway.kiosk.bank.sales import BankSales
 from tangleway.kiosk.bank.stripe import WITHOUT_CENTS, Stripe
 from tangleway.kiosk.bank.stripe_key import is_test_key, read_stripe_key
@@ -54,7 +54,7 @@ async def bank_payments(
     """
     key = read_stripe_key(Path(settings.stripe_key_file)) if settings.stripe_key_file else ""
     if not key:
-        saved = await JournalNotes(runtime.journal, PAYMENT_NOTE, BankPayment).all()
+        saved = await JournalNotes(runtime.journal, PAYMENT_NOTE).all()
         still_open = [each for each in saved.values() if each.is_open]
         if not still_open:
             yield None

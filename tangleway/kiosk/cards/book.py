@@ -21,22 +21,13 @@ from typing import NamedTuple, Self, TypeVar
 import msgspec
 
 from tangleway.runtime import JournalDamagedError, JournalReader
+from tangleway.runtime.journal.note_kinds import NoteKind
 
 ValueT = TypeVar("ValueT")
 
-BALANCE_NOTE = "kiosk card/"
+BALANCE_NOTE = NoteKind("kiosk card/", int)
 """The prefix of a card's balance; its hash follows."""
 
-CARD_NOTE = "kiosk card details/"
-"""The prefix of a `Card`; its hash follows."""
-
-RESERVATION_NOTE = "kiosk reservation/"
-"""The prefix of a `Reservation`; the sale's number follows."""
-
-BOOKING_NOTE = "kiosk booking/"
-"""The prefix of a `CardBooking`; its serial number follows."""
-
-BOOK_NOTES = (BALANCE_NOTE, CARD_NOTE, RESERVATION_NOTE, BOOKING_NOTE)
 
 NUMBER_LENGTH = 8
 """A card's number is this many digits of its hash. Unlike a serial number, it is not used again
@@ -74,6 +65,10 @@ class Card(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Its latest transfers, the oldest first. Its page lists them without reading the book."""
 
 
+CARD_NOTE = NoteKind("kiosk card details/", Card)
+"""The prefix of a `Card`; its hash follows."""
+
+
 class Fate(StrEnum):
     """The state of a reservation."""
 
@@ -92,6 +87,10 @@ class Reservation(msgspec.Struct, frozen=True, kw_only=True):
     fate: Fate = Fate.OPEN
     refunded: int | None = None
     """The total of its refunds; None before the first, or if it is unknown. [base units]"""
+
+
+RESERVATION_NOTE = NoteKind("kiosk reservation/", Reservation)
+"""The prefix of a `Reservation`; the sale's number follows."""
 
 
 class BookingKind(StrEnum):
@@ -148,6 +147,12 @@ class CardBooking(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     def numbers(self) -> tuple[str, str]:
         """The public numbers of `card` and `into`."""
         return number_of(self.card), number_of(self.into)
+
+
+BOOKING_NOTE = NoteKind("kiosk booking/", CardBooking)
+"""The prefix of a `CardBooking`; its serial number follows."""
+
+BOOK_NOTES = (BALANCE_NOTE, CARD_NOTE, RESERVATION_NOTE, BOOKING_NOTE)
 
 
 class CardTotals(msgspec.Struct, frozen=True, kw_only=True):

@@ -39,6 +39,7 @@ from tangleway.kiosk.cards.book import (
 from tangleway.kiosk.errors import NoBalanceError, ReservationDeclinedError
 from tangleway.kiosk.reasons import Reason
 from tangleway.runtime import Clock, Journal, JournalNotes, SystemClock
+from tangleway.runtime.journal.note_kinds import NoteKind, NoteName
 
 LETTERS = "23456789ABCDEFGHJKMNPQRSTVWXYZ"
 """The characters of card codes; those that look alike are left out."""
@@ -56,7 +57,7 @@ HASH_LENGTH = 32
 TRANSFERS_MAX = 90
 """How many transfers a card's page can list: one for each day that it shows."""
 
-BOOKING_COUNT_NOTE = "kiosk booking count"
+BOOKING_COUNT_NOTE = NoteKind("kiosk booking count", int)
 """The journal entry with the number of bookings."""
 
 
@@ -65,10 +66,10 @@ class _Change:
 
     def __init__(self, now_us: int) -> None:
         self.now_us = now_us
-        self.notes: dict[str, bytes | None] = {}
+        self.notes: dict[NoteName, bytes | None] = {}
         self.bookings: list[CardBooking] = []
 
-    def set(self, name: str, value: Card | Reservation | int) -> None:
+    def set(self, name: NoteName, value: Card | Reservation | int) -> None:
         self.notes[name] = msgspec.json.encode(value)
 
     def book(self, kind: BookingKind, card: str, amount: int = 0, **texts: str) -> None:
@@ -91,9 +92,9 @@ class PrepaidCards:
         self._journal = journal
         self._secret = secret
         self._clock = clock or SystemClock()
-        self._balances = JournalNotes(journal, BALANCE_NOTE, int)
-        self._cards = JournalNotes(journal, CARD_NOTE, Card)
-        self._reservations = JournalNotes(journal, RESERVATION_NOTE, Reservation)
+        self._balances = JournalNotes(journal, BALANCE_NOTE)
+        self._cards = JournalNotes(journal, CARD_NOTE)
+        self._reservations = JournalNotes(journal, RESERVATION_NOTE)
         self._lock = asyncio.Lock()
 
     # What visitors do.
@@ -349,9 +350,9 @@ class PrepaidCards:
 
     async def _save(self, change: _Change) -> None:
         if change.bookings:
-            count = await JournalNotes(self._journal, BOOKING_COUNT_NOTE, int).get() or 0
+            count = await JournalNotes(self._journal, BOOKING_COUNT_NOTE).get() or 0
             for serial, booking in enumerate(change.bookings, count + 1):
-                change.notes[f"{BOOKING_NOTE}{serial:010}"] = msgspec.json.encode(booking)
+                change.notes[BOOKING_NOTE + f"{serial:010}"] = BOOKING_NOTE.pack(booking)
             change.set(BOOKING_COUNT_NOTE, count + len(change.bookings))
         if change.notes:
             await self._journal.note_all(change.notes)

@@ -17,6 +17,6 @@ def card_numbers(journal: Path, sales: Iterable[str]) -> dict[str, str]:
     with JournalReader(journal) as reader:
         notes = reader.named_notes(RESERVATION_NOTE)
     names = (RESERVATION_NOTE + sale for sale in sales)
-    wanted = {name: notes[name] for name in names if name in notes}
+    wanted: dict[str, bytes] = {name: notes[name] for name in names if name in notes}
     reservations = decoded(wanted, RESERVATION_NOTE, Reservation)
     return {sale: number_of(each.card) for sale, each in reservations.items()}

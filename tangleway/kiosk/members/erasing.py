@@ -40,7 +40,10 @@ async def rename_member(journal: SqlJournal, name: str, *, to: str) -> int:
     if (rows := await journal.transact(rename)) < 0:
         raise RefusedError(f"{name} has an open sale: run the site until that has ended")
     old, new = (msgspec.json.encode(MEMBER_PAYER + each) for each in (name, to))
-    sales = await journal.notes(SALE_NOTE)
+    sales = {
+        SALE_NOTE + key.removeprefix(SALE_NOTE): value
+        for key, value in (await journal.notes(SALE_NOTE)).items()
+    }
     changed = {key: value.replace(old, new) for key, value in sales.items() if old in value}
     await journal.note_all(changed)
     return rows + len(changed)

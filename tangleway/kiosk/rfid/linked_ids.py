@@ -25,9 +25,7 @@ from tangleway.kiosk.rfid.link_requests import LinkEnding, LinkRequest, LinkRequ
 from tangleway.kiosk.sales.queries import Spending
 from tangleway.runtime import Clock, Journal, JournalNotes
 from tangleway.runtime.accounts import zone_named
-
-ID_NOTE = "kiosk id/"
-"""Prefix of the journal key for a linked id. The id's hash follows it."""
+from tangleway.runtime.journal.note_kinds import NoteKind
 
 LINK_KEPT_US = 365 * US_PER_DAY
 """How long a link pays. Use does not renew it, because a car may have been sold. [µs]"""
@@ -108,6 +106,10 @@ class LinkedId(msgspec.Struct, frozen=True, kw_only=True):
         ).without(payer)
 
 
+ID_NOTE = NoteKind("kiosk id/", LinkedId)
+"""Prefix of the journal key for a linked id. The id's hash follows it."""
+
+
 class LinkedIds:
     """The ids of RFID cards and cars that are linked to prepaid cards of a kiosk.
 
@@ -124,7 +126,7 @@ class LinkedIds:
     ) -> None:
         self.zone = zone_named(time_zone)
         self._journal = journal
-        self._notes = JournalNotes(journal, ID_NOTE, LinkedId)
+        self._notes = JournalNotes(journal, ID_NOTE)
         self._clock = clock
         self._secret = secret
         self.requests = LinkRequests(clock)

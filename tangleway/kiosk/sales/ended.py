@@ -21,6 +21,7 @@ from tangleway.kiosk.payments import ForgettingPayments, Payments
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SALES_KEPT_US, VisitorSale
 from tangleway.runtime import Clock, Journal, JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteName
 
 REFUSED_KEPT_US = 2 * FORM_US
 """How long the record of a refused purchase is kept: its form must be invalid by then, and the
@@ -42,7 +43,7 @@ class PastSales:
 
     def __init__(self, journal: Journal, clock: Clock, payments: Payments) -> None:
         self._journal = journal
-        self._notes = JournalNotes(journal, SALE_NOTE, VisitorSale)
+        self._notes = JournalNotes(journal, SALE_NOTE)
         self._clock = clock
         self._payments = payments
         self.ended: dict[str, VisitorSale] = {}
@@ -80,7 +81,7 @@ class PastSales:
         return [msgspec.structs.replace(each, is_inside=False) for each in saved]
 
     async def _save(self, sales: list[VisitorSale]) -> None:
-        changes: dict[str, bytes | None] = {}
+        changes: dict[NoteName, bytes | None] = {}
         for sale in sales:
             changes |= self._notes.change(sale.number, sale)
         await self._journal.note_all(changes)

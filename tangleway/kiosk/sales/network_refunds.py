@@ -17,14 +17,17 @@ from tangleway.kiosk.sales.refunds import CHECK_S, SellerRefunds, watch_new_keys
 from tangleway.node.client import LedgerClient
 from tangleway.node.operators import NetworkFollower
 from tangleway.runtime import Absent, DebtEntry, LedgerSettings, Proofs, Runtime, Wallet
+from tangleway.runtime.journal.note_kinds import NoteKind
 
 COLLECT_US = 10 * US_PER_S
 """How long one attempt to empty a stay's account may take. [µs]"""
 
+EARLIER_REFUNDS_NOTE = NoteKind("kiosk refunds on {}/", int)
 
-def earlier_refunds_note(network_number: int) -> str:
+
+def earlier_refunds_note(network_number: int) -> NoteKind[int]:
     """Return the prefix that replaces `REFUNDS_NOTE` for a ledger that the kiosk has left."""
-    return f"kiosk refunds on {network_number}/"
+    return EARLIER_REFUNDS_NOTE.of(network_number)
 
 
 @asynccontextmanager
@@ -55,7 +58,7 @@ class NetworkRefunds(SellerRefunds):
     """Enters the network's credit notes as debts, which the kiosk's `SellerRefunds` pass on."""
 
     @property
-    def _position_note(self) -> str:
+    def _position_note(self) -> NoteKind[int]:
         return earlier_refunds_note(self._runtime.network_number)
 
     async def _find_and_pass_on(self) -> None:

@@ -72,7 +72,7 @@ class RemovedAgent:
         settings = self._settings
         journal = self._runtime.journal
         # A car park that comes back later must not bill these cars for the time in between.
-        await journal.note_all(dict.fromkeys(await journal.notes(PARKED_NOTE)))
+        await journal.note_all(PARKED_NOTE.deleting(await journal.notes(PARKED_NOTE)))
         kiosks = {decode_address(each, network=settings.network) for each in settings.kiosks}
         seller = RemovedSeller(kiosks)
         await sell(self._runtime, seller, service=settings.service, position_m=None, details={})

@@ -14,17 +14,18 @@ from tangleway.records import RecordSettings, TaxSettings
 from tangleway.runtime.accounts.receipt_book import ReceiptBook
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.journal.journal import Journal
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.journal.reader import JournalReader
 from tangleway.runtime.missing_files import refuse_unless_gone, remove_marker
 
-BOOK_NOTE = "book of receipts/folder"
+BOOK_NOTE = NoteKind("book of receipts/folder", bytes, encoding="bytes")
 """Journal key of the book's folder, relative to the journal's."""
 
-TAXES_NOTE = "book of receipts/taxes"
+TAXES_NOTE = NoteKind("book of receipts/taxes", list[tuple[int, tuple[TaxSettings, ...]]])
 """Journal key of a copy of the book's tax periods, in case the book is lost."""
 
-FIRST_START_NOTE = "book of receipts/since"
+FIRST_START_NOTE = NoteKind("book of receipts/since", int)
 """Journal key of the first start with a book. Backups recognise a rebuilt journal by it."""
 
 
@@ -93,14 +94,14 @@ async def open_book(
         book.note_start(seller, now_us=now_us, earlier=earlier)
         return os.path.relpath(book.file.parent, file.parent)
 
-    periods = JournalNotes(journal, TAXES_NOTE, list[tuple[int, tuple[TaxSettings, ...]]])
+    periods = JournalNotes(journal, TAXES_NOTE)
     now_us = clock.now_us()
     earlier = await periods.get("") or []
     folder = await asyncio.to_thread(prepare)
     await periods.set("", list(await asyncio.to_thread(book.tax_periods)))
-    await journal.note(BOOK_NOTE, os.fsencode(folder))
+    await journal.note(BOOK_NOTE.name, os.fsencode(folder))
     if not await journal.notes(FIRST_START_NOTE):
-        await journal.note(FIRST_START_NOTE, b"%d" % now_us)
+        await JournalNotes(journal, FIRST_START_NOTE).set("", now_us)
 
 
 def _lost_paths(books: Sequence[ReceiptBook]) -> list[Path]:

@@ -36,6 +36,7 @@ from tangleway.runtime.accounts.rules import (
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.journal.archive import ArchivingJournal, sales_without_bills
 from tangleway.runtime.journal.journal import Entry, Journal
+from tangleway.runtime.journal.note_kinds import NoteName
 
 PLACES_LISTED_MAX = 50
 """Maximum number of places that are listed separately; a larger site only has a total."""
@@ -139,7 +140,7 @@ class SalesBook:
             await self._journal.note(LOST_NOTE + dialogue, None)
             await self.load()
 
-    def refund_notes(self, sale: DialogueState) -> dict[str, bytes]:
+    def refund_notes(self, sale: DialogueState) -> dict[NoteName, bytes]:
         """Add the refund of an ended sale; return the journal entries that give it today's date."""
         name = sale.dialogue.hex()
         advance = unearned(sale)
@@ -147,7 +148,7 @@ class SalesBook:
             return {}
         refund = PaidRefund(at_us=self._clock.now_us(), amount=sale.credited - advance)
         self._add_refund(name, sale.paid - advance, refund)
-        return {PAID_REFUND_NOTE + name: msgspec.json.encode(refund)}
+        return {PAID_REFUND_NOTE + name: PAID_REFUND_NOTE.pack(refund)}
 
     async def note_beside_receipt(self, dialogue: str) -> None:
         """Copy what was given back for a sale to the receipts, in case the journal is lost.

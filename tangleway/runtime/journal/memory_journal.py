@@ -15,7 +15,6 @@ from tangleway.runtime.journal.journal import (
     FORGOTTEN_NOTE,
     NO_NOTES,
     PURCHASES_KEPT,
-    RECEIPT_NOTE,
     SOLD_STATES,
     Entry,
     JournalChunk,
@@ -27,6 +26,8 @@ from tangleway.runtime.journal.journal import (
     kept_since_us,
     snapshot_with_bill,
 )
+from tangleway.runtime.journal.note_kinds import NoteChanges, NoteName, check_declared
+from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE
 
 _T = TypeVar("_T")
 
@@ -75,9 +76,10 @@ class MemoryJournal:
         messages: Sequence[JournalMessage] = (),
         chunks: Sequence[JournalChunk] = (),
         vouchers: Sequence[JournalVoucher] = (),
-        notes: Mapping[str, bytes] = NO_NOTES,
+        notes: Mapping[NoteName, bytes] = NO_NOTES,
     ) -> None:
         """Save a dialogue's current state."""
+        check_declared(notes)
         self._entries[entry.dialogue] = entry
         self._with_bills.pop(entry.dialogue, None)
         saved_messages = self._messages.setdefault(entry.dialogue, {})
@@ -85,7 +87,7 @@ class MemoryJournal:
             saved_messages.setdefault((message.way, message.number), message)
         self._chunks.setdefault(entry.dialogue, {}).update({c.index: c for c in chunks})
         self._vouchers.setdefault(entry.dialogue, {}).update({v.index: v for v in vouchers})
-        self._notes.update(notes)
+        self._notes.update(notes.items())
 
     async def open_dialogues(self) -> list[Entry]:
         """Return the open dialogues, oldest first."""
@@ -144,12 +146,13 @@ class MemoryJournal:
         """Return a dialogue's vouchers, in order."""
         return sorted(self._vouchers.get(dialogue, {}).values(), key=lambda voucher: voucher.index)
 
-    async def note(self, name: str, value: bytes | None) -> None:
+    async def note(self, name: NoteName, value: bytes | None) -> None:
         """Save a value under a name, or delete it."""
         await self.note_all({name: value})
 
-    async def note_all(self, notes: Mapping[str, bytes | None]) -> None:
+    async def note_all(self, notes: NoteChanges) -> None:
         """Save or delete several values."""
+        check_declared(notes)
         for name, value in notes.items():
             if value is None:
                 self._notes.pop(name, None)
@@ -171,7 +174,7 @@ class MemoryJournal:
         return query(self._file())
 
     async def write_tables(
-        self, work: Callable[[sqlite3.Connection], _T], notes: Mapping[str, bytes | None] = NO_NOTES
+        self, work: Callable[[sqlite3.Connection], _T], notes: NoteChanges = NO_NOTES
     ) -> _T:
         """Change an agent's own tables, and some journal entries."""
         with self._file() as file:
@@ -201,7 +204,7 @@ class MemoryJournal:
             sale for sale in sales if sale.changed_at_us < before_us and sale.dialogue not in spared
         ]
         if old:
-            self._notes[FORGOTTEN_NOTE] = add_forgotten_sales(
+            self._notes[FORGOTTEN_NOTE.name] = add_forgotten_sales(
                 self._notes.get(FORGOTTEN_NOTE), count=len(old), until_us=old[-1].changed_at_us
             )
         return self._delete(old)

@@ -9,9 +9,9 @@ from tangleway.negotiation import (
     DialogueState,
     SignedValue,
 )
-from tangleway.runtime.journal.journal import RECEIPT_NOTE
+from tangleway.runtime.journal.note_kinds import NoteKind, NoteName
 
-SIGNED_NOTE = "signed/"
+SIGNED_NOTE = NoteKind("signed/", tuple[SignedValue, ...])
 """Prefix of the journal key for a session's signed meter values. The dialogue's id follows it. The
 entry is deleted when the receipt is saved or unavailable."""
 
@@ -50,10 +50,15 @@ class ReceiptNote(msgspec.Struct, frozen=True, kw_only=True):
 
     def encode(self) -> bytes:
         """Return the entry's bytes for the journal."""
-        return msgspec.json.encode(self)
+        return RECEIPT_NOTE.pack(self)
 
 
-def receipt_notes(memory: DialogueState, *, is_final: bool, reason: str) -> dict[str, bytes]:
+RECEIPT_NOTE = NoteKind("receipt/", ReceiptNote)
+"""Prefix of the journal key for a dialogue's receipt. The dialogue's id follows it. The entry is
+deleted with the dialogue."""
+
+
+def receipt_notes(memory: DialogueState, *, is_final: bool, reason: str) -> dict[NoteName, bytes]:
     """Return the journal entry for an ended dialogue's receipt; no entry if nothing needs proof.
 
     Args:
@@ -68,11 +73,11 @@ def receipt_notes(memory: DialogueState, *, is_final: bool, reason: str) -> dict
     return {RECEIPT_NOTE + memory.dialogue.hex(): note.encode()}
 
 
-def signed_notes(memory: DialogueState, signed: tuple[SignedValue, ...]) -> dict[str, bytes]:
+def signed_notes(memory: DialogueState, signed: tuple[SignedValue, ...]) -> dict[NoteName, bytes]:
     """Return the journal entry for signed meter values; empty without such values.
 
     Args:
         signed: The signed meter values.
     """
     name = SIGNED_NOTE + memory.dialogue.hex()
-    return {name: msgspec.json.encode(signed)} if signed else {}
+    return {name: SIGNED_NOTE.pack(signed)} if signed else {}

@@ -67,6 +67,7 @@ from tangleway.runtime.journal.journal import (
     JournalMessage,
     JournalVoucher,
 )
+from tangleway.runtime.journal.note_kinds import NoteChanges, NoteName, check_declared
 from tangleway.runtime.journal.tables import (
     INDEXES,
     IS_SOLD,
@@ -189,7 +190,7 @@ def _keep_private(path: Path) -> None:
         make_private(path)
 
 
-def _change_notes(connection: Connection, notes: Mapping[str, bytes | None]) -> None:
+def _change_notes(connection: Connection, notes: NoteChanges) -> None:
     """Save notes, and delete those whose value is None."""
     if deleted := [{"deleted": name} for name, value in notes.items() if value is None]:
         table = table_of(NoteRow)
@@ -322,9 +323,10 @@ class SqlJournal:
         messages: Sequence[JournalMessage] = (),
         chunks: Sequence[JournalChunk] = (),
         vouchers: Sequence[JournalVoucher] = (),
-        notes: Mapping[str, bytes] = NO_NOTES,
+        notes: Mapping[NoteName, bytes] = NO_NOTES,
     ) -> None:
         """Save a dialogue's current state; when this returns, it survives a crash."""
+        check_declared(notes)
         parts = DialogueParts(messages, chunks, vouchers)
         dialogue_rows = [dialogue_values(entry)]
         note_rows = [{"name": name, "value": value} for name, value in notes.items()]
@@ -394,12 +396,13 @@ class SqlJournal:
         """Return a dialogue's vouchers, in order."""
         return await self._transact(lambda file: vouchers_of(file, dialogue))
 
-    async def note(self, name: str, value: bytes | None) -> None:
+    async def note(self, name: NoteName, value: bytes | None) -> None:
         """Save a value under a name, or delete it; after this, the change survives a crash."""
         await self.note_all({name: value})
 
-    async def note_all(self, notes: Mapping[str, bytes | None]) -> None:
+    async def note_all(self, notes: NoteChanges) -> None:
         """Save or delete several values in one transaction."""
+        check_declared(notes)
         changes = dict(notes)
         await self._transact(lambda file: _change_notes(file, changes))
 
@@ -412,9 +415,10 @@ class SqlJournal:
             return query(sqlite_of(self._reading))
 
     async def write_tables(
-        self, work: Callable[[sqlite3.Connection], _T], notes: Mapping[str, bytes | None] = NO_NOTES
+        self, work: Callable[[sqlite3.Connection], _T], notes: NoteChanges = NO_NOTES
     ) -> _T:
         """Change an agent's own tables in one transaction with some notes."""
+        check_declared(notes)
         changes = dict(notes)
 
         def write(connection: Connection) -> _T:

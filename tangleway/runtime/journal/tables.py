@@ -34,7 +34,6 @@ from tangleway.runtime.journal.archive import DialogueArchive, state_in_column
 from tangleway.runtime.journal.journal import (
     FORGOTTEN_NOTE,
     PURCHASES_KEPT,
-    RECEIPT_NOTE,
     Entry,
     JournalChunk,
     JournalMessage,
@@ -43,7 +42,7 @@ from tangleway.runtime.journal.journal import (
     kept_since_us,
     snapshot_with_bill,
 )
-from tangleway.runtime.journal.receipt_notes import ReceiptState
+from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE, ReceiptState
 
 LAST_LETTER = "\U0010ffff"
 """A character that is sorted after all others."""
@@ -488,9 +487,9 @@ def delete_sales(connection: Connection, sales: list[tuple[str, int]]) -> None:
     """
     delete_dialogues(connection, [dialogue for dialogue, _ in sales])
     note = table_of(NoteRow).c
-    noted = connection.execute(select(note.value).where(note.name == FORGOTTEN_NOTE)).scalar()
+    noted = connection.execute(select(note.value).where(note.name == FORGOTTEN_NOTE.name)).scalar()
     value = add_forgotten_sales(noted, count=len(sales), until_us=sales[-1][1])
-    upsert(connection, NoteRow, [{"name": FORGOTTEN_NOTE, "value": value}])
+    upsert(connection, NoteRow, [{"name": FORGOTTEN_NOTE.name, "value": value}])
 
 
 @functools.cache

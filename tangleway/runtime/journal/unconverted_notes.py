@@ -8,6 +8,7 @@ from pathlib import Path
 
 from sqlalchemy import delete
 
+from tangleway.runtime.journal.note_kinds import NoteName, check_declared
 from tangleway.runtime.journal.reader import JournalReader
 from tangleway.runtime.journal.sql_journal import SqlJournal, converted_errors, open_engine
 from tangleway.runtime.journal.tables import NoteRow, table_of
@@ -31,8 +32,9 @@ class UnconvertedNotes:
         """Return the entries whose names start with `beginning`; none without a journal."""
         return await asyncio.to_thread(self._read, beginning) if self._path.exists() else {}
 
-    async def note(self, name: str, value: bytes | None) -> None:
+    async def note(self, name: NoteName, value: bytes | None) -> None:
         """Save a value under a name, or delete it. A missing journal is created."""
+        check_declared({name: value})
         if not self._path.exists():
             await (await SqlJournal.open(self._path)).close()
         await asyncio.to_thread(self._write, name, value)

@@ -16,6 +16,7 @@ from tangleway.negotiation import (
 from tangleway.runtime.discovery import MessageNews, Telemetry
 from tangleway.runtime.journal.journal import Journal, JournalMessage, JournalVoucher
 from tangleway.runtime.journal.memory_journal import MemoryJournal
+from tangleway.runtime.journal.note_kinds import NoteName
 from tangleway.runtime.journal.receipt_notes import receipt_notes, signed_notes
 from tangleway.runtime.journal.session_summary import SessionSummary
 
@@ -83,9 +84,9 @@ class JournalWriter:
         """The values signed by the device's meter, saved for the receipt."""
         self.has_only_measured = False
         """Whether this step only contains a meter reading that need not be sent."""
-        self.closing_notes: Callable[[], dict[str, bytes]] = dict
+        self.closing_notes: Callable[[], dict[NoteName, bytes]] = dict
         """Returns further journal entries to save with the dialogue's end."""
-        self.device_notes: Callable[[], dict[str, bytes]] = dict
+        self.device_notes: Callable[[], dict[NoteName, bytes]] = dict
         """Returns the journal entries that must match the saved reading."""
         self._journal = journal
         self._now_us = now_us
@@ -170,7 +171,7 @@ class JournalWriter:
         )
         summary.saved = progress
 
-    def _take_closing_notes(self) -> dict[str, bytes]:
+    def _take_closing_notes(self) -> dict[NoteName, bytes]:
         """Return the entries to save when the dialogue ends. Later calls return no entries."""
         if self._are_closing_notes_taken or not self._memory.ended:
             return {}

@@ -38,6 +38,7 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.errors import PlaceTakenError
+from tangleway.runtime.journal.note_kinds import NoteKind, NoteName
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
 from tangleway.runtime.places.places import PlaceState, PlaceT, ServicePlace
 
@@ -53,8 +54,6 @@ only offered places where a car is present, unless it names a place. The reason:
 send requests for some minutes. It could reserve an empty place, and then pay for the next car that
 comes there. [real s]"""
 
-OCCUPANCY_NOTE = "seen/"
-"""Prefix of the journal key for a place's record. The place's name follows it."""
 
 ACCOUNTS_MAX = 8
 """Number of accounts whose purchases a record keeps, because accounts cost nothing. A further one
@@ -117,7 +116,7 @@ class PlaceAccess:
         self._texts = words
         self._clock = clock
         self._accounts = accounts or {}
-        self._notes = None if notes is None else JournalNotes(notes, OCCUPANCY_NOTE, Occupancy)
+        self._notes = None if notes is None else JournalNotes(notes, OCCUPANCY_NOTE)
 
         self._cars: dict[str, Occupancy] = {}
         self._cars_at_start: dict[str, Occupancy] = {}
@@ -320,7 +319,7 @@ class PlaceAccess:
         else:
             await self._save(name, car)
 
-    def take_unsaved(self, name: str) -> dict[str, bytes]:
+    def take_unsaved(self, name: str) -> dict[NoteName, bytes]:
         """Return the journal entry of a record with a newer register, to be saved with its bill."""
         if name not in self._unsaved or self._notes is None:
             return {}
@@ -579,6 +578,10 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             idle_s=before.usage.idle_s + sale.usage.idle_s,
         )
         return self.purchases | {account: msgspec.structs.replace(sale, usage=usage)}
+
+
+OCCUPANCY_NOTE = NoteKind("seen/", Occupancy)
+"""Prefix of the journal key for a place's record. The place's name follows it."""
 
 
 def _with_bills_buyer(car: Occupancy) -> Occupancy:

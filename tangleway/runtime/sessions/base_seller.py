@@ -21,6 +21,7 @@ from tangleway.negotiation import (
     StopReason,
     Terms,
 )
+from tangleway.runtime.journal.note_kinds import NoteName
 from tangleway.runtime.places.places import ServicePlace
 from tangleway.runtime.sessions.meter_polling import MeterPace
 from tangleway.runtime.sessions.sale_history import SaleHistory
@@ -219,7 +220,7 @@ class BaseSeller(ABC):
         """Return whether a charge whose buyer has disowned its cable is given away."""
         return False
 
-    def register_notes(self, terms: Terms) -> dict[str, bytes]:
+    def register_notes(self, terms: Terms) -> dict[NoteName, bytes]:
         """Return journal entries about a meter that counts on while the agent is off."""
         return {}
 

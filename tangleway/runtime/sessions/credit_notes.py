@@ -22,6 +22,7 @@ from tangleway.negotiation import DialogueState, unearned
 from tangleway.node.client import Absent, Forgotten, Found
 from tangleway.runtime.errors import PaymentLostError, RecordMissingError
 from tangleway.runtime.journal.journal import Journal
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.ledger import (
     ACCEPTED,
     NOT_YET,
@@ -33,7 +34,7 @@ from tangleway.runtime.ledger import (
 )
 from tangleway.runtime.runtime import Runtime
 
-LACKING_NOTE = "refunds/lacking"
+LACKING_NOTE = NoteKind("refunds/lacking", bytes, encoding="bytes")
 """Name of a journal entry which shows that credit notes may be missing from the journal. The entry
 is never deleted."""
 
@@ -148,7 +149,7 @@ async def knows_all_credit_notes(runtime: Runtime) -> bool:
         return True
 
     if not await payments.is_new() and await _lacks_credit_notes(payments, journal):
-        await journal.note(LACKING_NOTE, b"1")
+        await journal.note(LACKING_NOTE.name, b"1")
         return False
     await payments.catch_up()
     return True

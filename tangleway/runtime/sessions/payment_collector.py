@@ -33,6 +33,7 @@ from tangleway.runtime.debts import DebtEntry, DebtKind
 from tangleway.runtime.errors import (
     ReceiptUnwritableError,
 )
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.ledger import KnownParents, LedgerChecks, SubmissionOutcome, TransactionLike
 from tangleway.runtime.runtime import Runtime
@@ -44,7 +45,7 @@ from tangleway.runtime.sessions.session import (
 
 CLOSED_BY_BUYER = "the buyer has closed the hold itself"
 
-EARLIER_VOUCHER_NOTE = "earlier voucher/"
+EARLIER_VOUCHER_NOTE = NoteKind("earlier voucher/", bool)
 """Prefix of the journal key that marks a voucher which the seller has submitted instead of the
 latest one, so that it proves no cheating. The voucher's id follows it, in hexadecimal."""
 
@@ -88,7 +89,7 @@ class PaymentCollector:
         self._log = log
         self._checks = LedgerChecks(runtime.ledger, runtime.wallet, runtime.clock)
         self._collect = collect or self._checks.collect
-        self._earlier_vouchers = JournalNotes(runtime.journal, EARLIER_VOUCHER_NOTE, bool)
+        self._earlier_vouchers = JournalNotes(runtime.journal, EARLIER_VOUCHER_NOTE)
         self._lost_hold_until_s: float | None = None
         self._parents = KnownParents(runtime.ledger)
         if self._memory.voucher:  # from before a restart

@@ -36,10 +36,11 @@ from tangleway.negotiation import (
 from tangleway.node.client import Found
 from tangleway.runtime.clock import physics_s
 from tangleway.runtime.errors import PaymentLostError
+from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.ledger import ACCEPTED, latest_with_partner
 from tangleway.runtime.runtime import Runtime
 
-RENEWED_NOTE = "renewed/"
+RENEWED_NOTE = NoteKind("renewed/", bytes, encoding="bytes")
 """Prefix of the journal key for a buyer's new payment. The dialogue's id follows it. The entry is
 deleted when the receipt is saved."""
 

@@ -30,6 +30,7 @@ from tangleway.runtime.journal.journal import (
 )
 from tangleway.runtime.journal.memory_journal import MemoryJournal
 from tangleway.runtime.journal.sql_journal import SqlJournal, read_sessions
+from tests.support.old_journals import plant
 
 
 def entry(number: int = 1, **changes: object) -> Entry:
@@ -326,15 +327,15 @@ async def test_closed_journal_is_a_single_file_whose_copy_is_readable(
 async def test_key_value_notes_can_be_replaced_deleted_and_listed_by_prefix(
     journal: Journal,
 ) -> None:
-    await journal.note("trip/1", b"one")
-    await journal.note("trip/2", b"two")
-    await journal.note("trip_3", b"no trip: an underscore is no wildcard")
-    await journal.note("trip/2", b"\x00\xff")
-    assert await journal.notes("trip/") == {"trip/1": b"one", "trip/2": b"\x00\xff"}
-    await journal.note("trip/1", None)
+    await journal.note("signed/1", b"one")
+    await journal.note("signed/2", b"two")
+    await plant(journal, {"signed_3": b"no trip: an underscore is no wildcard"})
+    await journal.note("signed/2", b"\x00\xff")
+    assert await journal.notes("signed/") == {"signed/1": b"one", "signed/2": b"\x00\xff"}
+    await journal.note("signed/1", None)
     await journal.note("nothing", None)
-    assert await journal.notes("trip/") == {"trip/2": b"\x00\xff"}
-    assert list(await journal.notes("")) == ["trip/2", "trip_3"]
+    assert await journal.notes("signed/") == {"signed/2": b"\x00\xff"}
+    assert list(await journal.notes("")) == ["signed/2", "signed_3"]
 
 
 async def test_own_tables_change_together_with_notes_or_not_at_all(journal: Journal) -> None:
@@ -479,7 +480,7 @@ async def test_keys_can_be_listed_by_prefix_excluding_those_with_a_given_value(
 ) -> None:
     journal = await SqlJournal.open(path)
     for name in ("receipt/b", "receipt/a", "old/receipt/c", "Receipt/d"):
-        await journal.note(name, b"due")
+        await plant(journal, {name: b"due"})
     await journal.note("receipt/e", b"kept")
     found = await journal.notes_other_than("receipt/", b"kept")
     await journal.close()
@@ -488,7 +489,7 @@ async def test_keys_can_be_listed_by_prefix_excluding_those_with_a_given_value(
 
 async def test_notes_persist_after_reopening(path: Path) -> None:
     journal = await SqlJournal.open(path)
-    await journal.note("progress", b"3")
+    await plant(journal, {"progress": b"3"})
     await journal.close()
     again = await SqlJournal.open(path)
     assert await again.notes("") == {"progress": b"3"}

@@ -5,8 +5,12 @@ import msgspec
 from ledger_core import Kind
 from tangleway.negotiation import Needs, Service, State
 from tangleway.runtime import BuyerSession, LedgerSettings
-from tangleway.runtime.journal.journal import RECEIPT_NOTE
-from tangleway.runtime.journal.receipt_notes import PaymentFinality, ReceiptNote, ReceiptState
+from tangleway.runtime.journal.receipt_notes import (
+    RECEIPT_NOTE,
+    PaymentFinality,
+    ReceiptNote,
+    ReceiptState,
+)
 from tangleway.runtime.ledger.proofs import FINAL_S
 from tests.support.town.purchases import kept, note
 from tests.support.town.shopper import CHARGE, Shopper, shopper

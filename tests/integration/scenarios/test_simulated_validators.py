@@ -23,8 +23,7 @@ from scenarios.simulation.client import NODE
 from scenarios.simulation.injected_bugs import Plant
 from scenarios.simulation.trouble import Trouble
 from scenarios.simulation.world import World
-from tangleway.runtime.journal.journal import RECEIPT_NOTE
-from tangleway.runtime.journal.receipt_notes import ReceiptNote, ReceiptState
+from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE, ReceiptNote, ReceiptState
 from tangleway.runtime.sessions.payment_collector import PaymentCollector
 from tangleway.runtime.sessions.receipts import LONGEST_PAUSE_S
 from tests.integration.scenarios.simulated_failures import failures

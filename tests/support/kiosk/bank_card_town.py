@@ -16,7 +16,7 @@ from tangleway.alerts.alert import fault_alerts
 from tangleway.alerts.faults import Faults
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import KioskSettings
-from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
+from tangleway.kiosk.bank.records import PAYMENT_NOTE
 from tangleway.kiosk.bank.setup import bank_payments, bank_sales
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
@@ -155,7 +155,7 @@ class Street:
     async def sale(self, index: int = 0) -> VisitorSale:
         """Return the sale of a payment page."""
         page = list(self.stripe.sessions)[index]
-        payments = await JournalNotes(self.town.journals["kiosk"], PAYMENT_NOTE, BankPayment).all()
+        payments = await JournalNotes(self.town.journals["kiosk"], PAYMENT_NOTE).all()
         numbers = [each.number for each in payments.values() if each.page.id == page]
         return await self.kiosk.sale(numbers[0]) if numbers else None
 

@@ -5,8 +5,7 @@ import msgspec
 from charger_agent.policy import Pricing
 from tangleway.negotiation import Needs, Service, State, VerifiedSession, verify_session_receipt
 from tangleway.runtime import BuyerSession
-from tangleway.runtime.journal.journal import RECEIPT_NOTE
-from tangleway.runtime.journal.receipt_notes import ReceiptNote
+from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE, ReceiptNote
 from tests.support.town.memory_ledger import POLICY
 from tests.support.town.shopper import Shopper
 from tests.support.town.shops import ENERGY_PRICE, charger, tariff

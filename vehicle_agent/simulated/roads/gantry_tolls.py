@@ -10,11 +10,9 @@ from ledger_core import RefusedError, UnavailableError
 from tangleway.buying import cost_of
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import BuyerSession, JournalNotes, Runtime
+from tangleway.runtime.journal.note_kinds import NoteKind
 from vehicle_agent.simulated.needs import Pass
 from vehicle_agent.simulated.roads.tolls import RESTART_S, TRY_AGAIN_S, Tolls
-
-OWED_NOTE = "owed toll/"
-"""Prefix of the journal key of an `_OwedToll`; its time and its gantry follow."""
 
 
 class _OwedToll(msgspec.Struct, kw_only=True):
@@ -28,13 +26,17 @@ class _OwedToll(msgspec.Struct, kw_only=True):
         return f"{self.crossed_us}/{self.need.gate}"
 
 
+OWED_NOTE = NoteKind("owed toll/", _OwedToll)
+"""Prefix of the journal key of an `_OwedToll`; its time and its gantry follow."""
+
+
 class GantryTolls:
     """The tolls that one car owes. They are paid while `run` runs."""
 
     def __init__(self, runtime: Runtime, tolls: Tolls) -> None:
         self._runtime = runtime
         self._tolls = tolls
-        self._notes = JournalNotes(runtime.journal, OWED_NOTE, _OwedToll)
+        self._notes = JournalNotes(runtime.journal, OWED_NOTE)
         self._owed: asyncio.Queue[_OwedToll] = asyncio.Queue()
         self._buyer_sessions: dict[str, BuyerSession] = {}
 

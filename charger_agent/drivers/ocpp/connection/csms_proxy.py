@@ -48,10 +48,12 @@ from charger_agent.drivers.ocpp.options import OcppOptions
 from charger_agent.errors import CallRefusedError
 from tangleway.basics.python_versions import shielded
 from tangleway.runtime import DriverError, DriverRefusedError, DriverSilentError
+from tangleway.runtime.journal.note_kinds import NoteKind, NoteName
+from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.settings import without_secrets
 
-NOTE = "forward/"
-"""The prefix of all journal entries for back ends."""
+NOTE = NoteKind("forward/{}/queue/", str, encoding="text", of_driver=True)
+"""The prefix of a station's messages that wait for its back end; their number follows."""
 
 DIAL_AGAIN_S = 5.0
 """The pause before the next attempt to connect to the back end; doubled after each failure. [real
@@ -85,8 +87,8 @@ class ForwardedMessage:
     """Whether the message is kept while the back end is offline."""
     started_id: int = 0
     """The agent's id of the transaction that the message starts, 0 for none."""
-    entry_name: str = ""
-    """The name of the message's journal entry; empty if there is none."""
+    entry_name: NoteName | None = None
+    """The name of the message's journal entry; None if there is none."""
     answer: asyncio.Future[Payload | None] = field(
         default_factory=lambda: asyncio.get_running_loop().create_future()
     )
@@ -102,7 +104,9 @@ class ForwardQueue:
         log: The log, with the station's name.
     """
 
-    def __init__(self, name: str, *, notes: DriverNotes, log: FilteringBoundLogger) -> None:
+    def __init__(
+        self, name: NoteKind[str], *, notes: DriverNotes, log: FilteringBoundLogger
+    ) -> None:
         self._name = name
         self._notes = notes
         self._log = log
@@ -122,7 +126,7 @@ class ForwardQueue:
         waiting.append(message)
         if message.is_kept:
             self._last_number += 1
-            message.entry_name = f"{self._name}{self._last_number:012d}"
+            message.entry_name = self._name + f"{self._last_number:012d}"
             # The saved frame has no message id yet, so the transaction's id takes its place.
             frame = call_frame(str(message.started_id), message.action, message.payload)
             await self._notes.note(message.entry_name, frame.encode())
@@ -142,8 +146,10 @@ class ForwardQueue:
     async def _load_queue(self) -> deque[ForwardedMessage]:
         """Return the queue, including messages of an earlier run of the agent."""
         if self._waiting is None:
-            found = await self._notes.notes(self._name)
-            left = deque(_decode_saved_message(name, found[name]) for name in sorted(found))
+            found = await JournalNotes(self._notes, self._name).all()
+            left = deque(
+                _decode_saved_message(self._name + key, found[key]) for key in sorted(found)
+            )
             if self._waiting is None:  # Another task may have loaded it first.
                 self._waiting = left
                 # The names end with the message's number, in twelve digits.
@@ -155,8 +161,8 @@ class ForwardQueue:
             await self._notes.note(message.entry_name, None)
 
 
-def _decode_saved_message(name: str, value: bytes) -> ForwardedMessage:
-    call = parse(value.decode())
+def _decode_saved_message(name: NoteName, frame: str) -> ForwardedMessage:
+    call = parse(frame)
     assert isinstance(call, Call), "it was written as one"
     return ForwardedMessage(
         call.action, call.payload, is_kept=True, started_id=int(call.id), entry_name=name
@@ -380,7 +386,6 @@ class CsmsProxy(ABC):
         self._station = connection
         self._notes = notes
         self._judge = judge
-        self._prefix = f"{NOTE}{connection.identity}/"
         self._boot_message: Payload | None = None
         self._states: dict[object, Payload] = {}
 
@@ -394,7 +399,7 @@ class CsmsProxy(ABC):
             translate=self.translate_for_back_end,
             on_answer=self.on_answer,
             greet=self._first_messages,
-            outbox=ForwardQueue(f"{self._prefix}queue/", notes=notes, log=connection.log),
+            outbox=ForwardQueue(NOTE.of(connection.identity), notes=notes, log=connection.log),
         )
 
     @abstractmethod

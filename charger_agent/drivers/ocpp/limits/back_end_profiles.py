@@ -26,10 +26,7 @@ from charger_agent.drivers.ocpp.limits.possible_limits import PowerLimit
 from charger_agent.drivers.ocpp.limits.station_profiles import LimitedStation, StationProfiles
 from ledger_core.units import US_PER_S
 from tangleway.runtime import DriverRefusedError, JournalNotes
-from tangleway.runtime.journal.notes import forget_damaged
-
-NOTE = "ocpp_back_end_profiles/"
-"""Prefix of the journal key. The station's identity follows it."""
+from tangleway.runtime.journal.note_kinds import NoteKind, forget_damaged
 
 KEPT_MAX = 32
 """How many profiles are kept for a station; stations themselves store fewer."""
@@ -45,6 +42,12 @@ class _KeptProfile(msgspec.Struct, frozen=True):
     connector: int
     profile: dict[str, Any]
     """As the back end has sent it. One from a request to start names no transaction."""
+
+
+NOTE = NoteKind(
+    "ocpp_back_end_profiles/", list[_KeptProfile], if_damaged=forget_damaged, of_driver=True
+)
+"""Prefix of the journal key. The station's identity follows it."""
 
 
 class BackEndProfiles:
@@ -65,9 +68,7 @@ class BackEndProfiles:
         self._station = station
         self._profiles = profiles
         self._restore_limits = restore_limits
-        self._note = JournalNotes(
-            notes, NOTE + station.identity, list[_KeptProfile], if_damaged=forget_damaged
-        )
+        self._note = JournalNotes(notes, NOTE.of(station.identity))
 
     async def forward(self, action: str, request: Payload) -> Payload:
         """Send a request of the back end to the station, as far as it is safe; return its answer.

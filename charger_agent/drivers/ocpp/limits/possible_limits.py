@@ -6,8 +6,11 @@ from dataclasses import dataclass
 
 from charger_agent.drivers.agent_ports import DriverClock, DriverNotes
 from tangleway.runtime import JournalDamagedError, JournalNotes, JournalUnavailableError
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-LIMITS_NOTE = "ocpp_limits/"
+LIMITS_NOTE = NoteKind(
+    "ocpp_limits/", dict[int, float], encoding="msgpack", of_driver=True, follows_station=True
+)
 """Prefix of the journal key. The station's identity and the connector follow it."""
 
 CLOCK_ERROR_S = 60.0
@@ -52,7 +55,7 @@ class PossibleLimits:
 
     def __init__(self, name: str, *, clock: DriverClock, notes: DriverNotes) -> None:
         self._clock = clock
-        self._note = JournalNotes(notes, LIMITS_NOTE + name, dict[int, float], is_binary=True)
+        self._note = JournalNotes(notes, LIMITS_NOTE.of(name))
         self.until_s: dict[int, float] = {}
         """For each power, until when it counts. [W, simulated s]"""
         self._saved: dict[int, float] | None = None  # None until the journal was read

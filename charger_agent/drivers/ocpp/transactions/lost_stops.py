@@ -22,9 +22,7 @@ from charger_agent.drivers.ocpp.meter.samples import Sample
 from charger_agent.drivers.ocpp.transactions.unsold_transactions import UnsoldTransactions
 from charger_agent.station_outlet import OVERBILLED, OverbilledEnergy
 from tangleway.runtime import DriverRefusedError, DriverSilentError, JournalNotes
-
-NOTE = "ocpp_lost_stops/"
-"""Prefix of the journal key. The station's identity follows it."""
+from tangleway.runtime.journal.note_kinds import NoteKind
 
 LOST_STOP_S = 45.0
 """How long a meter must stand still at an idle connector until its sale ends. [real s]"""
@@ -42,6 +40,10 @@ class _Billed(msgspec.Struct, frozen=True):
     token: str
     from_wh: float
     until_wh: float
+
+
+NOTE = NoteKind("ocpp_lost_stops/", dict[str, _Billed], of_driver=True)
+"""Prefix of the journal key. The station's identity follows it."""
 
 
 class _Station(Protocol):
@@ -64,7 +66,7 @@ class LostStops:
     def __init__(self, station: _Station, setup: DriverSetup) -> None:
         self._station = station
         self._clock = setup.clock
-        self._note = JournalNotes(setup.notes, NOTE + station.identity, dict[str, _Billed])
+        self._note = JournalNotes(setup.notes, NOTE.of(station.identity))
         self._overbilled = setup.shared.part(OVERBILLED, asyncio.Queue[OverbilledEnergy])
         self._lock = asyncio.Lock()  # for the journal entry
         self._watched: dict[int, str] = {}  # the transaction of each connector whose car has left

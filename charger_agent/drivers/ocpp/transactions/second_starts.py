@@ -32,8 +32,9 @@ from charger_agent.drivers.ocpp.provisioning import StationFeatures
 from charger_agent.drivers.ocpp.staff_calls import availability_request
 from tangleway.negotiation import CAR_CHANGE_S, StopReason
 from tangleway.runtime import DriverRefusedError, DriverSilentError
+from tangleway.runtime.journal.note_kinds import NoteKind, NoteName
 
-NOTE = "ocpp_reopened/"
+NOTE = NoteKind("ocpp_reopened/", bytes, encoding="bytes", of_driver=True)
 """Prefix of the journal key for a connector that may be out of service. The station's identity and
 the connector follow it."""
 
@@ -183,8 +184,8 @@ class SecondStarts:
         if self._tasks[connector.number] is task:
             self._release_status(connector)
 
-    def _note_name(self, connector: Connector) -> str:
-        return f"{NOTE}{self._station.identity}/{connector.number}"
+    def _note_name(self, connector: Connector) -> NoteName:
+        return NOTE + f"{self._station.identity}/{connector.number}"
 
 
 def _status_in(status: Payload) -> str:

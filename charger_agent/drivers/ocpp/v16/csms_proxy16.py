@@ -15,9 +15,13 @@ from charger_agent.drivers.ocpp.connection.wire import Ask, StationConnection
 from charger_agent.drivers.ocpp.options import OcppOptions
 from charger_agent.drivers.ocpp.transactions.id_tokens import is_ours
 from tangleway.runtime import JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteKind
 
 IDS_MAX = 200
 """The number of transactions for which both ids are stored."""
+
+IDS_NOTE = NoteKind("forward/{}/ids/", int, of_driver=True)
+"""The prefix of the back end's ids for a station's transactions; the agent's id follows."""
 
 
 class CsmsProxy16(CsmsProxy):
@@ -34,7 +38,7 @@ class CsmsProxy16(CsmsProxy):
         judge: TransactionJudge,
     ) -> None:
         super().__init__(options, connection, notes=notes, judge=judge)
-        self._saved_ids = JournalNotes(notes, f"{self._prefix}ids/", int)
+        self._saved_ids = JournalNotes(notes, IDS_NOTE.of(connection.identity))
         self._their_ids: dict[int, int] = {}
 
     async def run(self, send: Ask) -> None:

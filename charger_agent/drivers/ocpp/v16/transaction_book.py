@@ -14,12 +14,12 @@ import msgspec
 from charger_agent.drivers.agent_ports import DriverClock, DriverNotes
 from charger_agent.drivers.ocpp.transactions.id_tokens import masked
 from tangleway.runtime import JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-NOTE = "ocpp16/"
-"""The prefix of all journal entries for OCPP 1.6."""
+LOST_PART = "lost/"
 
-LOST_NOTE = "lost/"
-"""The second part of the names of journal entries about ends of unknown transactions."""
+LOST_NOTE = NoteKind("ocpp16/{}/" + LOST_PART, dict[str, Any], of_driver=True, follows_station=True)
+"""The prefix of the journal entries about ends of unknown transactions."""
 
 ENDED_KEPT = 50
 """Number of ended transactions that are remembered for each station, to recognize repeated
@@ -82,6 +82,12 @@ class StartedTransaction(msgspec.Struct, kw_only=True):
         )
 
 
+NOTE = NoteKind(
+    "ocpp16/{}/", StartedTransaction, encoding="msgpack", of_driver=True, follows_station=True
+)
+"""The prefix of a station's transactions in OCPP 1.6; the id follows."""
+
+
 class TransactionBook:
     """The transactions of one station.
 
@@ -92,10 +98,9 @@ class TransactionBook:
     def __init__(
         self, identity: str, *, clock: DriverClock, notes: DriverNotes, shared_ids: dict[str, int]
     ) -> None:
-        self._prefix = f"{NOTE}{identity}/"
         self._clock = clock
-        self._notes = notes
-        self._saved = JournalNotes(notes, self._prefix, StartedTransaction, is_binary=True)
+        self._lost = JournalNotes(notes, LOST_NOTE.of(identity))
+        self._saved = JournalNotes(notes, NOTE.of(identity))
         self._known: dict[int, StartedTransaction] | None = None
         self._unknown_stops = 0
         self._shared_ids = shared_ids
@@ -203,7 +208,7 @@ class TransactionBook:
     async def load(self) -> dict[int, StartedTransaction]:
         """Return all stored transactions, by id."""
         if self._known is None:
-            rows = (await self._saved.all(without=LOST_NOTE)).values()
+            rows = (await self._saved.all(without=LOST_PART)).values()
             self._known = {each.id: each for each in sorted(rows, key=lambda each: each.id)}
         return self._known
 
@@ -228,9 +233,9 @@ class TransactionBook:
 
     async def _save_unknown_stop(self, stop: dict[str, Any]) -> None:
         """Save a stop message for an unknown transaction; only the latest ones are kept."""
-        name = f"{self._prefix}{LOST_NOTE}{self._unknown_stops % UNKNOWN_STOPS_KEPT}"
+        key = str(self._unknown_stops % UNKNOWN_STOPS_KEPT)
         self._unknown_stops += 1
-        await self._notes.note(name, msgspec.json.encode(_without_private_data(stop)))
+        await self._lost.set(key, _without_private_data(stop))
 
 
 def _without_private_data(stop: dict[str, Any]) -> dict[str, Any]:

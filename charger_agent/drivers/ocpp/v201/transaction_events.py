@@ -17,11 +17,12 @@ from charger_agent.drivers.agent_ports import DriverNotes
 from charger_agent.drivers.ocpp.connection.payloads import parse_time
 from charger_agent.drivers.ocpp.transactions.id_tokens import masked
 from tangleway.runtime import JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteKind
 
-NOTE = "ocpp201/"
-"""The prefix of all journal entries for OCPP 2.0.1."""
+NOTE = NoteKind("ocpp201/{}/", str, encoding="text", of_driver=True, follows_station=True)
+"""The prefix of the tokens of a station's transactions in OCPP 2.0.1; the id follows."""
 
-EVSE_NOTE = "ocpp201_evse/"
+EVSE_NOTE = NoteKind("ocpp201_evse/{}/", int, of_driver=True, follows_station=True)
 """The prefix of the entries with a transaction's EVSE, which only its first event names."""
 
 OPEN_KEPT = 50
@@ -197,9 +198,8 @@ class OpenTransactions:
     """The transactions of one station that have started and not ended."""
 
     def __init__(self, identity: str, notes: DriverNotes) -> None:
-        self._prefix = f"{NOTE}{identity}/"
-        self._saved_evses = JournalNotes(notes, f"{EVSE_NOTE}{identity}/", int)
-        self._notes = notes
+        self._saved_tokens = JournalNotes(notes, NOTE.of(identity))
+        self._saved_evses = JournalNotes(notes, EVSE_NOTE.of(identity))
         self._known: dict[str, str] | None = None
         self._evses: dict[str, int] = {}
 
@@ -207,10 +207,7 @@ class OpenTransactions:
         """Return the token of each transaction by its id, or an empty text if it is unknown."""
         if self._known is None:
             self._evses |= await self._saved_evses.all()
-            found = await self._notes.notes(self._prefix)
-            self._known = {
-                name.removeprefix(self._prefix): value.decode() for name, value in found.items()
-            }
+            self._known = await self._saved_tokens.all()
         return self._known
 
     def evse_of(self, transaction: str) -> int:
@@ -230,7 +227,7 @@ class OpenTransactions:
         if transaction in known and token in ("", known[transaction]):
             return
         known[transaction] = token
-        await self._notes.note(self._prefix + transaction, token.encode())
+        await self._saved_tokens.set(transaction, token)
         if len(known) > OPEN_KEPT:
             await self.remove(next(iter(known)))
 
@@ -241,4 +238,4 @@ class OpenTransactions:
             await self._saved_evses.set(transaction, None)
         if transaction in known:
             del known[transaction]
-            await self._notes.note(self._prefix + transaction, None)
+            await self._saved_tokens.set(transaction, None)

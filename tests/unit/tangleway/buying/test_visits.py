@@ -23,7 +23,7 @@ from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import BuyerSession
 from tangleway.runtime.places.access import PlaceAccess
 from tests.support.dialogues.bought import bought
-from tests.support.old_journals import convert_all
+from tests.support.old_journals import convert_all, plant
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.tasks import town_of
 from tests.support.town.town import GRANT, Town
@@ -91,7 +91,7 @@ async def test_interrupted_purchase_saved_by_an_earlier_release_is_resumed(town:
             before = InterruptedPurchase(order=ORDER, began_us=5, energy_wh=700, paid=280)
             saved = {"dialogue": visit.record.agreements[0], "before": before}
             await buyer.forget()
-            await buyer.runtime.journal.note("purchase", msgspec.json.encode(saved))
+            await plant(buyer.runtime.journal, {"purchase": msgspec.json.encode(saved)})
             raise CrashError
         await convert_all(town)
         async with anna(town) as buyer:

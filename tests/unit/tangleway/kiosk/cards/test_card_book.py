@@ -24,7 +24,7 @@ from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
 from tests.support.kiosk.town_kiosk import town_kiosk
-from tests.support.old_journals import convert
+from tests.support.old_journals import convert, plant
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
@@ -123,14 +123,15 @@ async def test_closed_card_cannot_be_reactivated_but_a_later_refund_can_still_be
 async def test_cards_of_an_earlier_release_are_carried_over(cards, journal):
     """The entries are those of d4799dc2: one card was joined to the other, and a sale is open."""
     first, second = "a" * 32, "b" * 32
-    await journal.note_all(
+    await plant(
+        journal,
         {
             f"kiosk card/{first}": b"0",
             f"kiosk card/{second}": b"70",
             f"kiosk joined/{first}": second.encode(),
             "kiosk reservation/open": b'{"card":"%s","amount":30,"fate":"open"}' % first.encode(),
             "kiosk reservation/old": b'{"card":"%s","amount":9,"fate":"refunded"}' % first.encode(),
-        }
+        },
     )
     await convert(journal)
     await cards.capture("open", 10)

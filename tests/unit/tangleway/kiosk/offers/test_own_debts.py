@@ -8,7 +8,7 @@ from tangleway.negotiation import DialogueState, SellerDialogue, State
 from tangleway.runtime import DebtKind
 from tangleway.runtime.sessions.customers import CustomerNote
 from tests.support.kiosk.town_kiosk import town_kiosk
-from tests.support.old_journals import convert
+from tests.support.old_journals import convert, plant
 from tests.support.town.shops import ENERGY_PRICE, Shop, charger, open_shop, tariff
 from tests.support.town.town import Town
 from tests.unit.tangleway.kiosk.charging_visitor import OUTLETS, charge
@@ -132,8 +132,8 @@ async def test_unpaid_debts_from_an_earlier_kiosk_release_are_migrated(town: Tow
     async with town.playing():
         async with town_kiosk(town, "mill") as at:
             journal = at.kiosk._journal
-        await journal.note("kiosk debts/mill", msgspec.json.encode({"aa": 70, "bb": -20}))
-        await journal.note("kiosk debts/dock", b"{}")
+        await plant(journal, {"kiosk debts/mill": msgspec.json.encode({"aa": 70, "bb": -20})})
+        await plant(journal, {"kiosk debts/dock": b"{}"})
         await convert(journal)
         async with town_kiosk(town, "mill") as at:
             (debt,) = await at.kiosk._buyer.runtime.debts.open(DebtKind.UNBILLED)

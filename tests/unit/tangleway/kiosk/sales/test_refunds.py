@@ -13,7 +13,7 @@ from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.sessions import buying
 from tests.support.kiosk.refunded_stays import parked_and_left, refund
 from tests.support.kiosk.town_kiosk import town_kiosk
-from tests.support.old_journals import convert_all
+from tests.support.old_journals import convert_all, plant
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town, key_of
 
@@ -147,11 +147,12 @@ async def test_pending_refund_saved_by_an_earlier_kiosk_release_reaches_the_card
             card, _ = await parked_and_left(at)
         await refund(town, shop.runtime, None)
         *_, note = town.ledger.records.values()
-        await at.kiosk._journal.note_all(
+        await plant(
+            at.kiosk._journal,
             {
                 f"kiosk refund due/sale of {card} at square": note.record.tobytes(),
                 f"kiosk refunds/{key_of('square').public_key.hex()}": b"%d" % note.position,
-            }
+            },
         )
         await convert_all(town)
         async with town_kiosk(town, "square") as at:

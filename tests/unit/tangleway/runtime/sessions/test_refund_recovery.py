@@ -12,8 +12,7 @@ from tangleway.runtime import DebtKind, Entry, LedgerUnavailableError, Refunds
 from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
 from tangleway.runtime.discovery import public_id
 from tangleway.runtime.errors import PaymentRefusedError
-from tangleway.runtime.journal.journal import RECEIPT_NOTE
-from tangleway.runtime.journal.receipt_notes import ReceiptNote, ReceiptState
+from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE, ReceiptNote, ReceiptState
 from tangleway.runtime.sessions.refunds import (
     ATTEMPT_EVERY_S,
     Refund,
@@ -21,7 +20,7 @@ from tangleway.runtime.sessions.refunds import (
     keep_paying_refunds,
     pay_saved_refund,
 )
-from tests.support.old_journals import convert_all
+from tests.support.old_journals import convert_all, plant
 from tests.support.patience import beside
 from tests.support.town.ended_sales import MILL, paid_tolls, refunds_of, short_charge
 from tests.support.town.shops import TOLL, gate
@@ -179,7 +178,7 @@ async def test_refund_saved_by_an_older_software_version_is_paid_although_its_se
     town, toll
 ):
     saved = replace(full_refund(toll), dialogue="0" * 32)
-    await town.journals["gate"].note(f"refund/{saved.dialogue}", msgspec.msgpack.encode(saved))
+    await plant(town.journals["gate"], {f"refund/{saved.dialogue}": msgspec.msgpack.encode(saved)})
     await convert_all(town)
     async with refunds_of(town, gate()) as refunds, beside(keep_paying_refunds(refunds.runtime)):
         assert await still_owed(refunds) == []
