@@ -38,6 +38,7 @@ KINDS_BY_SOURCE = {
     CapacitySource.METER: LimitKind.BUILDING,
     CapacitySource.OPERATOR: LimitKind.OPERATOR,
     CapacitySource.BOOKED: LimitKind.BOOKED,
+    CapacitySource.SHARED: LimitKind.OPERATOR,
 }
 
 
