@@ -2,6 +2,9 @@
 
 import msgspec
 
+from charger_agent.policy import Pricing, present_tariff
+from tangleway.negotiation import ElementKind
+
 QUARTER_S = 900
 
 
@@ -12,8 +15,17 @@ class QuarterLoad(msgspec.Struct, frozen=True, array_like=True):
     """Its number, from the scenario's first midnight."""
     energy_wh: int
     limit_w: int
-    """What the site might draw: the higher of the limits at its start and its end. [W]"""
+    """What the site might draw: the highest of the limits at its start, its end and its
+    changes. [W]"""
     price: int | None = None
     """What the site asked for a kWh; None if it was offline, or was not read. [base units]"""
     fed_wh: int = 0
     """The energy that it has taken from cars. [Wh]"""
+
+
+def quarter_price(pricing: Pricing, quarter: int) -> int:
+    """Return what a site's settings ask for a kWh in a quarter hour. [base units]"""
+    if not pricing.hours:
+        return pricing.tariff.price(ElementKind.ENERGY)
+    tariff = present_tariff(pricing, load=0.0, at_s=(quarter + 0.5) * QUARTER_S)
+    return tariff.price(ElementKind.ENERGY)

@@ -4,6 +4,7 @@ from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import WH_PER_KWH
 from scenarios.checks.result import earnings
 from scenarios.checks.skipped import LINES_MAX, steps_given_up
+from scenarios.reporting.change_marks import change_list
 from scenarios.reporting.charts import shape
 from scenarios.reporting.figures import Figure
 from scenarios.reporting.lanes import faults_figure, serving_figure
@@ -51,7 +52,7 @@ def _top(picture: Picture) -> str:
     """Return the title and the stage; warnings, failed checks and answers come between them."""
     heading = f"<h1>{safe(picture.title)}</h1><p>{safe(picture.about)}</p>"
     has_map = bool(picture.city.places or picture.city.shops)
-    study = answers(picture)
+    study = answers(picture) + change_list(picture)
     if loads := "".join(map(_figure_html, load_figures(picture))):
         study += f'<div class="plots">{loads}</div>'
     if has_map and picture.ok and not study and not picture.warnings:

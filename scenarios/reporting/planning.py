@@ -3,21 +3,20 @@
 from collections.abc import Iterator
 from statistics import mean
 
-from charger_agent.policy import present_tariff
 from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, W_PER_KW, WH_PER_KWH
 from scenarios.checks.loads import QUARTER_S, QuarterLoad
 from scenarios.checks.result import sold_energy
 from scenarios.checks.steps import MISSING_WH
 from scenarios.reporting.axes import linear_axis
+from scenarios.reporting.change_marks import mark_changes
 from scenarios.reporting.charts import Chart
 from scenarios.reporting.figures import Figure, seconds, time_axis
 from scenarios.reporting.picture import Picture
-from scenarios.reporting.rows import Row, step_rows
+from scenarios.reporting.rows import Row, price_in, step_rows
 from scenarios.reporting.words import safe
 from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.headless import count
-from tangleway.negotiation import ElementKind
 
 PRICE_CHART_HEIGHT = 130
 
@@ -58,6 +57,7 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
         chart = Chart("Load and limit", time_axis(picture), upwards)
         for look, line in lines.items():
             chart.steps([*line, (last_s, line[-1][1])], look=look, filled=look == "capacity")
+        marks = mark_changes(chart, picture, name)
         prices = [(x(quarter), price / TOKEN) for quarter, price in _prices(picture, name, shown)]
         lowest_kw = min(map(_kw, loads))
         fed = (
@@ -70,19 +70,15 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
             f"Means of quarter hours, by the meters: at most"
             f" {kw_text(max(0, *map(_kw, loads)) * W_PER_KW)} kW." + fed,
             chart.svg() + _price_chart(picture, prices),
-            (("limit", "limit"), ("capacity", "load")),
+            (("limit", "limit"), ("capacity", "load"), *marks),
         )
 
 
 def _prices(picture: Picture, site: str, loads: list[QuarterLoad]) -> Iterator[tuple[int, int]]:
     """Yield each quarter hour in which a site was online, with its price. [base units]"""
-    pricing = picture.pricings.get(site)
     for load in loads:
-        if pricing is not None:
-            tariff = present_tariff(pricing, load=0.0, at_s=(load.quarter + 0.5) * QUARTER_S)
-            yield load.quarter, tariff.price(ElementKind.ENERGY)
-        elif load.price is not None:
-            yield load.quarter, load.price
+        if (price := price_in(picture, site, load)) is not None:
+            yield load.quarter, price
 
 
 def _price_chart(picture: Picture, prices: list[tuple[float, float]]) -> str:

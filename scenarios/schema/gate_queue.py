@@ -86,9 +86,17 @@ class GateQueue:
         return self.free_s[-1] - now_s - self.service_s
 
     def length(self, now_s: float) -> int:
-        """Return the number of cars that wait, without those that are passing."""
-        self._admit_arrivals(now_s)
-        return sum(max(0, math.ceil((each - now_s) / self.service_s) - 1) for each in self.free_s)
+        """Return the number of cars that wait, without those that are passing.
+
+        It changes nothing, so that watching a gate cannot change a simulation.
+        """
+        free_s = self.free_s.copy()
+        free_s.extend(turn.start_s + self.service_s for turn in self._arrived_turns(now_s))
+        return sum(max(0, math.ceil((each - now_s) / self.service_s) - 1) for each in free_s)
+
+    def _arrived_turns(self, now_s: float) -> list[_Turn]:
+        """Return the turns of the cars that have arrived since the latest call."""
+        return self._coming[: self._position_of(now_s)]
 
     def _admit_arrivals(self, now_s: float) -> None:
         arrived = self._position_of(now_s)
@@ -148,8 +156,8 @@ class VariedGateQueue(GateQueue):
         self._starts_s: deque[float] = deque()  # Of the cars that have arrived, and may still wait.
 
     def length(self, now_s: float) -> int:
-        self._admit_arrivals(now_s)
-        return len(self._starts_s)
+        planned_s = (turn.start_s for turn in self._arrived_turns(now_s))
+        return sum(start_s > now_s for start_s in (*self._starts_s, *planned_s))
 
     def _latest_wait_s(self, now_s: float) -> float:
         return self._starts_s[-1] - now_s if self._starts_s else 0.0

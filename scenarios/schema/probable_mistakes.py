@@ -10,6 +10,7 @@ import msgspec
 from charger_agent import ChargerSettings
 from charger_agent.settings import SURPLUS
 from ledger_core import Currency, InputError, using_currency
+from scenarios.schema.change_table import ChangeTable
 from scenarios.schema.default_warnings import default_warnings
 from scenarios.schema.document import Scenario
 from scenarios.schema.ignored_keys import (
@@ -21,12 +22,14 @@ from scenarios.schema.member_tables import Member
 from scenarios.schema.roster import seller_settings
 from scenarios.schema.series_warnings import series_warnings
 from scenarios.schema.sites import SIMULATED, SiteProfile, sun_w
+from scenarios.schema.tables_file import read_scenario_table
 from scenarios.schema.timeline import clock_zone, spell_times
 from scenarios.schema.unit_warnings import scenario_unit_warnings
 from tangleway.runtime import place_time
-from tangleway.settings import read_table
-from tangleway.settings.bare_numbers import leaves
+from tangleway.settings import UNITS
+from tangleway.settings.bare_numbers import leaves, unit_warnings
 from tangleway.settings.computed import plain_values
+from tangleway.settings.quantities import CENT, money_in, small_number_warning
 from tangleway.settings.times import dated
 
 MAP_KEYS = ("place", "road")
@@ -53,11 +56,44 @@ def scenario_warnings(scenario: Scenario, table: Mapping[str, Any]) -> tuple[str
             *_class_warnings(scenario),
             *_seller_warnings(scenario),
             *ignored_written_keys(plain, scenario),
+            *(text for change in scenario.change for text in _added_car_warnings(change, scenario)),
             *(
                 f"{vehicle.name}: {warning}"
                 for vehicle in scenario.vehicle
                 for warning in ignored_vehicle_keys(vehicle, scenario)
             ),
+        )
+
+
+def change_warnings(scenario: Scenario, row: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return a sentence for each probable mistake in a scenario's last change, read from `row`."""
+    change = scenario.change[-1]
+    table = {"begins_at": scenario.begins_at, "change": plain_values(row, rounds=False)}
+    written = {key: value for key, value in leaves(table) if key != "change.at_s"}
+    sums = {f"change.{key}": amount for key, amount in money_in(change).items()}
+    with using_currency(Currency(scenario.network.currency)):
+        return (
+            *(
+                f"{key}: {small_number_warning(amount, UNITS['token'])}"
+                for key, amount in sums.items()
+                if type(written.get(key)) is int and 0 < amount < CENT
+            ),
+            *unit_warnings({key: it for key, it in written.items() if key not in sums}, {}),
+            *(_passed_warnings(spell_times(table)) if change.add is not None else ()),
+            *_added_car_warnings(change, scenario),
+        )
+
+
+def _added_car_warnings(change: ChangeTable, scenario: Scenario) -> Iterator[str]:
+    car: Any = change.add
+    gates: tuple[Any, ...] = scenario.toll_gate
+    if car is None:
+        return
+    yield from (f"{car.name}: {warning}" for warning in ignored_vehicle_keys(car, scenario))
+    for gate in (each for each in gates if car.vehicle_class not in each.pricing.classes):
+        yield (
+            f"{car.name} cannot pass {gate.name}: add a price for {car.vehicle_class!r} to its"
+            " pricing.classes"
         )
 
 
@@ -75,7 +111,7 @@ def warnings_of_file(scenario: Scenario, file: Path) -> tuple[str, ...]:
         saved = file.with_suffix(WARNINGS_SUFFIX).read_bytes()
         return msgspec.json.decode(saved, type=tuple[str, ...])
     except (OSError, msgspec.DecodeError):
-        return scenario_warnings(scenario, read_table(file))
+        return scenario_warnings(scenario, read_scenario_table(file))
 
 
 def _zone_warnings(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:

@@ -1,6 +1,3 @@
-from .loop import (
-    VirtualLoop as VirtualLoop,
-)
 from .play import (
     SeedOutcome as SeedOutcome,
     simulate as simulate,

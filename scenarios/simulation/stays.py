@@ -56,6 +56,10 @@ class StayWatch:
         self._twice_taken: dict[str, None] = {}
         self._stays = 0
 
+    def add_car(self, car: AgentProcess) -> None:
+        """Check a car too that has joined the town."""
+        self._cars.append(_CarsStays(car))
+
     async def look(self) -> None:
         """Check all cars that are in a car park or want to leave it."""
         for book in self._books:

@@ -1,9 +1,12 @@
 """What a library owes the program that calls it: no output, and no claim on its event loop."""
 
 import asyncio
+import inspect
 import signal
 import sys
 import threading
+import traceback
+import warnings
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -20,6 +23,17 @@ def refuse_windows(name: str) -> None:
     """Raise an `InputError` on Windows, for the function `tangleway.name` that runs live agents."""
     if sys.platform == "win32":
         raise InputError(needs_linux(f"`tangleway.{name}`"))
+
+
+def warn_caller(sentence: str) -> None:
+    """Issue a Python warning at the line that has called into this package."""
+    level = 1
+    for frame, _ in traceback.walk_stack(inspect.currentframe()):
+        module = frame.f_globals.get("__name__", "")
+        if module != "contextlib" and module.rpartition(".")[0] != __package__:
+            break
+        level += 1
+    warnings.warn(sentence, stacklevel=level)
 
 
 def beside_any_loop(work: Callable[[], ResultT], *, stop: Callable[[], object]) -> ResultT:

@@ -62,7 +62,7 @@ def run(
             return name
 
         try:
-            played, name, warning_texts = checked_scenario(story, seed=seed, name_of=name_of)
+            played, name, warning_texts, *_ = checked_scenario(story, seed=seed, name_of=name_of)
             check_live(played)
             if functions:
                 Path(folder, f"{FUNCTIONS_MODULE}.py").write_text(_module_with(functions), "ascii")

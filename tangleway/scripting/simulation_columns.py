@@ -10,7 +10,7 @@ SIMULATION_COLUMNS: Mapping[str, Mapping[str, type]] = {
         **dict.fromkeys(("sold_kwh", "earned"), float),
         "owner": str,
     },
-    "power": {"seller": str, "hour": float, "kw": float},
+    "power": {"seller": str, **dict.fromkeys(("hour", "kw", "price", "limit_kw"), float)},
     "steps": {
         "vehicle": str,
         "step": int,
@@ -34,6 +34,13 @@ SIMULATION_COLUMNS: Mapping[str, Mapping[str, type]] = {
         **dict.fromkeys(("from", "to", "name"), str),
         **dict.fromkeys(("hour", "cars"), int),
         "km": float,
+    },
+    "changes": {
+        "hour": float,
+        **dict.fromkeys(("kind", "name"), str),
+        **dict.fromkeys(("price", "limit_kw"), float),
+        "closed": object,
+        "end_h": float,
     },
     "ledger": {
         "id": str,

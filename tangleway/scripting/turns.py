@@ -2,9 +2,10 @@
 
 import asyncio
 import threading
-import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+from tangleway.scripting.calling import warn_caller
 
 PAUSED_S = 5.0
 """A simulation whose time stands still for so long is paused, or hangs. [s]"""
@@ -27,7 +28,7 @@ def own_turn() -> Iterator[None]:
     while not _TURN.acquire(timeout=PAUSED_S):
         earlier_s, times_s = times_s, _times_s()
         if times_s and times_s == earlier_s and not has_warned:
-            warnings.warn(WAITING, stacklevel=4)
+            warn_caller(WAITING)
             has_warned = True
     try:
         yield

@@ -34,6 +34,7 @@ def run():
     late["itinerary"].append({"step": "drive", "to": "gate"})
     scenario = town(car("a", "early"), late, poor)
     scenario["place"].append({"name": "gate", "position_m": [100, 0]})
+    scenario["change"] = [{"at_s": "09:05", "set": "unused", "price": "0.50"}]
     return tw.simulate(scenario | {"road": [{"ends": ["yard", "gate"]}]})
 
 

@@ -67,7 +67,7 @@ def test_result_tables_list_bought_and_sold_energy_separately(evening):
         assert row["start_h"] == pytest.approx(17.75, abs=0.01)
     assert run.steps[0]["charge_percent"] == pytest.approx(FULL_PERCENT, abs=0.01)
     assert balances == [pytest.approx(20 + 5.2 - run.steps[0]["paid"])]
-    assert run.power[0] == {"seller": "depot", "hour": 18, "kw": pytest.approx(-7, abs=0.05)}
+    assert (run.power[0]["hour"], run.power[0]["kw"]) == (18, pytest.approx(-7, abs=0.05))
     assert run.warnings == ()
 
 

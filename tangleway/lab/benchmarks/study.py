@@ -161,7 +161,7 @@ def _measure_stays(rounds: Rounds[float], options: Options) -> None:
 
 def _measure_weeks(rounds: Rounds[float], options: Options) -> None:
     """Compare a charge in weeks of commuting, in which agents mostly wait, with one in the day."""
-    from tangleway.scripting.simulating import simulate
+    from tangleway.scripting.town import simulate
 
     boxes = WALLBOXES_QUICK if options.is_quick else WALLBOXES
     cars = CARS_QUICK if options.is_quick else CARS
@@ -210,7 +210,7 @@ def _office_day_s(cars: int, step: dict[str, str]) -> float:
 def _processor_s(scenario: Mapping[str, object]) -> float:
     """Return the processor time of a simulation in this process. [s]"""
     began_s = time.process_time()
-    from tangleway.scripting.simulating import simulate
+    from tangleway.scripting.town import simulate
 
     simulate(scenario)
     return time.process_time() - began_s

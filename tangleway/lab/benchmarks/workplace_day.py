@@ -59,7 +59,7 @@ def with_tangleway(sites: list[list[WorkplaceStay]]) -> float:
             ]
             car = {"place": name, "funds": "100", "charge_percent": 10, "itinerary": steps}
             scenario["vehicle"].append({"name": f"car-{number}-{index}", **car})
-    from tangleway.scripting.simulating import simulate  # ACN-Sim's Python has no Tangleway.
+    from tangleway.scripting.town import simulate  # ACN-Sim's Python has no Tangleway.
 
     return float(sum(sale["kwh"] for sale in simulate(scenario).sales))
 

@@ -16,7 +16,6 @@ from tangleway.basics.progress_bars import hidden_progress
 from tangleway.scripting.copying import Copy, copy_of, load_all
 from tangleway.scripting.frames import FrameLayout, Row
 from tangleway.scripting.seeding import FileSeed, kept_generators, seeded_case
-from tangleway.scripting.simulating import simulate
 from tangleway.scripting.sweeps.collecting import collect_rows
 from tangleway.scripting.sweeps.module_state import (
     ModuleReport,
@@ -24,6 +23,7 @@ from tangleway.scripting.sweeps.module_state import (
     Variable,
     replaced_variables,
 )
+from tangleway.scripting.town import Town, simulate
 from tangleway.scripting.turns import own_turn
 
 GARBAGE_BYTES_MAX = 16_000_000
@@ -223,6 +223,9 @@ def _outcome(study: Study, arguments: dict[str, Any]) -> CaseResult:
             raise InputError("the function returned None: return the scenario")
         if isinstance(run, str | os.PathLike | Mapping):
             run = simulate(run, seed=seed)
+        elif isinstance(run, Town):
+            with run as town:
+                run = town.finish()
         try:
             rows, layout = collect_rows(run, study.rows)
         except _ROWS_MISTAKES as error:

@@ -1,0 +1,81 @@
+"""Decides where a simulation stands still: for a change, for a reader, or to return to its script.
+
+A *mark* is a time at which the loop calls a function, after everything up to that time has run. It
+is no timer or task, so it changes the order of nothing.
+"""
+
+import math
+from typing import Protocol
+
+from scenarios.simulation.changes import Changes
+from scenarios.simulation.empty_world import LEAD_S
+from scenarios.simulation.world import World
+
+ROUNDING_S = 1e-6
+"""How far a mark is behind its time, so that it also follows timers that were rounded up. [s]"""
+
+
+class Reader(Protocol):
+    """Something that reads a simulation regularly, and changes nothing in it."""
+
+    next_s: float
+    """The time of its next reading. [simulated s]"""
+
+    def read(self) -> None:
+        """Read the simulation, and move `next_s`."""
+
+
+class Marks:
+    """Sets the marks of one world's loop."""
+
+    def __init__(self, world: World, changes: Changes) -> None:
+        self._world = world
+        self._changes = changes
+        self._goal_s = math.inf
+        self._mark_s = math.inf
+        self.readers: list[Reader] = []
+        self.has_arrived = False
+        """Whether the loop has stopped at its goal."""
+        world.loop.on_mark = self._reach
+        changes.on_plan_changed = self._move
+
+    def aim_at(self, goal_s: float) -> None:
+        """Let the loop stop after everything up to a time. [simulated s]"""
+        self._goal_s = goal_s
+        self.has_arrived = False
+        self._move()
+
+    def remove(self) -> None:
+        """Let the loop run without marks from now on."""
+        self._changes.on_plan_changed = lambda: None
+        self._world.loop.mark_s = math.inf
+
+    def _move(self) -> None:
+        loop = self._world.loop
+        self._mark_s = min(self._goal_s, self._changes.next_s)
+        for reader in self.readers:
+            self._mark_s = min(self._mark_s, reader.next_s)
+        loop.mark_s = LEAD_S + self._mark_s / self._world.scenario.speed + ROUNDING_S
+        if self._changes.is_idle:
+            loop.mark_s = loop.time()
+
+    def _reach(self) -> None:
+        """Do one thing at a time, so that written and called changes take the same course."""
+        changes = self._changes
+        if changes.is_idle:
+            # An idle town is not run on, so it ends as if nobody had stepped past its last car.
+            if self._goal_s >= (self._world.scenario.lasts_s or 0):
+                changes.end_waiting(have_cars_joined=False)
+            else:
+                self._arrive()
+        elif changes.next_s <= self._mark_s:
+            changes.begin_next()
+        elif due := [reader for reader in self.readers if reader.next_s <= self._mark_s]:
+            due[0].read()
+        else:
+            self._arrive()
+        self._move()
+
+    def _arrive(self) -> None:
+        self.has_arrived = True
+        self._world.loop.stop()
