@@ -85,13 +85,13 @@ def test_power_below_a_least_current_goes_to_another_site():
 
 
 def test_cars_that_wait_for_low_prices_start_early_enough_to_share_the_limit():
-    pricing = {"hours": [{"from_hour": 23, "until_hour": 1, "percent": 50}]}
+    pricing = {"hours": [{"from_hour": 23, "until_hour": 1, "percent": 50}], "follows_clock": True}
     sites = [site(name, pricing=pricing) for name in "ab"]
-    cars = [car(name, 12, step={"leaves_s": "01:00"}) for name in "aabb"]
+    cars = [car(name, 12, step={"by_s": "01:00", "leaves_s": "01:00"}) for name in "aabb"]
     run = tw.simulate(town(*cars, sites=sites))
 
     assert [step["kwh"] for step in run.steps] == pytest.approx([12] * 4, abs=0.01)
-    assert not load_kw(run)[18.25]
+    assert (load_kw(run)[21], load_kw(run)[23.5]) == pytest.approx((0, 12), abs=0.02)
 
 
 def test_control_function_sees_what_its_site_can_get():
