@@ -1,5 +1,6 @@
 """What a planner asks of a simulation first: load against limit, waits, and missing energy."""
 
+from collections import Counter
 from collections.abc import Iterator
 from statistics import mean
 
@@ -23,6 +24,11 @@ PRICE_CHART_HEIGHT = 130
 SITES_MAX = 6
 """The most sites that get a chart: those nearest to their limits."""
 
+REACHED_SHARE = 0.98
+"""A quarter hour with this part of a limit has reached it: sites follow a fall early."""
+
+SHARING_SITES = "the sites that share a limit"
+
 
 def answers(picture: Picture) -> str:
     """Return a line of HTML for each question that the scenario has."""
@@ -30,6 +36,7 @@ def answers(picture: Picture) -> str:
     sold = sold_energy(session.row for session in picture.sessions) if rows else ""
     lines = {
         "Load": _load_text(picture),
+        "Shared limit": _shared_text(picture),
         "Waits": _waits_text([row for row in rows if row["kind"] in {"charge", "park"}]),
         "Missing energy": _energy_text(picture, [row for row in rows if row["kind"] == "charge"]),
         "Sold by cars": f"{safe(sold)}." if sold else "",
@@ -38,15 +45,16 @@ def answers(picture: Picture) -> str:
 
 
 def load_figures(picture: Picture) -> Iterator[Figure]:
-    """Yield a chart of load, limit and prices for each of the busiest sites."""
+    """Yield a chart of load, limit and prices for a shared limit and the busiest sites."""
     midnight_s = seconds(picture, picture.story_us)
     last_s = seconds(picture, picture.until_us)
 
     def x(quarter: int) -> float:
         return min(last_s, max(0.0, midnight_s + quarter * QUARTER_S / picture.speed))
 
-    for name in _busiest_sites(picture)[:SITES_MAX]:
-        loads = picture.loads[name]
+    charts = {SHARING_SITES: shared} if (shared := _shared_loads(picture)) else {}
+    charts |= {name: picture.loads[name] for name in _busiest_sites(picture)[:SITES_MAX]}
+    for name, loads in charts.items():
         shown = [each for each in loads if x(each.quarter) < x(each.quarter + 1)] or loads
         lines = {
             "capacity": [(x(each.quarter), _kw(each)) for each in shown],
@@ -119,6 +127,33 @@ def _load_text(picture: Picture) -> str:
         f"up to {kw_text(abs(_kw(peak)) * W_PER_KW)} of {kw_text(peak.limit_w)} kW{source} at"
         f" {safe(sites[0])}{among}."
     )
+
+
+def _shared_loads(picture: Picture) -> list[QuarterLoad]:
+    """Return what the cars under a shared limit have drawn, with its mean in each quarter hour."""
+    if (grid := picture.grid) is None:
+        return []
+    energies_wh = Counter[int]()
+    for load in (each for site in grid.sites for each in picture.loads.get(site, ())):
+        energies_wh[load.quarter] += load.energy_wh
+
+    def limit_w(quarter: int) -> int:
+        minutes_s = range(quarter * QUARTER_S, (quarter + 1) * QUARTER_S, S_PER_MINUTE)
+        return round(mean(map(grid.power_w, minutes_s)))
+
+    return [QuarterLoad(it, energies_wh[it], limit_w(it)) for it in sorted(energies_wh)]
+
+
+def _shared_text(picture: Picture) -> str:
+    if not (loads := _shared_loads(picture)):
+        return ""
+    full = sum(_share_of_limit(each) >= REACHED_SHARE for each in loads)
+    reached = (
+        f"reached for {full * QUARTER_S / S_PER_HOUR:g} h"
+        if full
+        else "not reached in any whole quarter hour"
+    )
+    return f"{reached}, with up to {kw_text(max(map(_kw, loads)) * W_PER_KW)} kW."
 
 
 def _waits_text(visits: list[Row]) -> str:

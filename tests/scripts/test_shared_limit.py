@@ -1,6 +1,7 @@
 """A scenario's `grid` limit is never exceeded, and leaves no power unused that a car wants."""
 
 import random
+import re
 from collections import Counter
 
 import pytest
@@ -66,13 +67,17 @@ def test_site_outside_the_limit_is_not_limited():
     assert (load_kw(run, "a")[18.25], load_kw(run, "b")[18.25]) == pytest.approx((5, 11), abs=0.02)
 
 
-def test_series_counts_from_midnight_and_may_stop_all_cars():
+def test_series_counts_from_midnight_and_may_stop_all_cars(tmp_path):
     series = ["9 kW"] * 19 + [0, "4 kW"] + ["20 kW"] * 3
     run = tw.simulate(town(car("a", 12), car("b", 12), limit_w=series))
 
     loads = load_kw(run)
     assert [loads[hour] for hour in (18.5, 19, 20, 21)] == pytest.approx([9, 0, 4, 20], abs=0.05)
     assert [step["kwh"] for step in run.steps] == pytest.approx([12, 12], abs=0.01)
+    run.save_page(tmp_path / "run.html")
+    page = (tmp_path / "run.html").read_text("utf-8")
+    assert "Load and limit of the sites that share a limit" in page
+    assert re.search(r"Shared limit:</b> reached for 2\.(25|5) h, with up to 20 kW", page)
 
 
 def test_power_below_a_least_current_goes_to_another_site():
