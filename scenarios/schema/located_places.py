@@ -3,7 +3,7 @@
 Anything that stands for no place stays as it is, so that the checks of the format can name it.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -11,9 +11,13 @@ import msgspec
 
 from ledger_core import InputError
 from scenarios.errors import ScenarioError
+from scenarios.schema.document import Scenario
 from scenarios.schema.timeline import Table, tables_at
 from vehicle_agent.simulated.roads.locating import PlaceFinder
 from vehicle_agent.simulated.roads.road_map import MapSource, Position
+
+_Reference = tuple[str, Any, str | int]
+"""A key that refers to a place, with its table or list, and its index there."""
 
 _PLACE_LISTS = (("vehicle.vary", "place"), ("toll_gate", "road"), ("road", "ends"))
 _STEP_KEYS = (("vehicle.itinerary", "to"), ("vehicle.itinerary", "near"))
@@ -31,17 +35,30 @@ def locate_places(scenario: Table) -> None:
         for key, holder, index in _references(scenario)
         if type(holder[index]) is not str or holder[index] not in names
     ]
-    if not others or (finder := _finder(scenario)) is None:
-        return
-    for key, holder, index in others:
+    if others and (finder := _finder(scenario)) is not None:
+        _replace(others, finder)
+
+
+def locate_added_places(car: Table, scenario: Scenario) -> None:
+    """Do the same as `locate_places` for the table of a change that adds cars."""
+    positions = {place.name: place.position_m for place in scenario.place}
+    streets = ((road.name, road.ends) for road in scenario.road)
+    references = (
+        (key.replace("vehicle", "change.add", 1), holder, index)
+        for key, holder, index in _references({"vehicle": car})
+    )
+    _replace(references, PlaceFinder(positions, streets, scenario.map))
+
+
+def _replace(references: Iterable[_Reference], finder: PlaceFinder) -> None:
+    for key, holder, index in references:
         try:
             holder[index] = finder.name_of(holder[index])
         except InputError as error:
             raise ScenarioError(f"{key}: {error}") from error
 
 
-def _references(scenario: Table) -> Iterator[tuple[str, Any, str | int]]:
-    """Yield the key of each reference to a place, with its table or list and its index there."""
+def _references(scenario: Table) -> Iterator[_Reference]:
     members = ((kind, "place") for kind in scenario if kind not in {"place", "road"})
     for keys, key in (*members, *_STEP_KEYS):
         for path, table in tables_at(scenario, str(keys)):

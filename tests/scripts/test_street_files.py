@@ -195,6 +195,18 @@ def test_street_or_coordinates_stand_for_a_place_wherever_one_is_named(town, wri
     assert [step["km"] for step in steps if step["kind"] == "charge"] == [0, 0]
 
 
+def test_car_that_joins_a_running_town_may_name_streets_and_the_town_can_be_saved(town, tmp_path):
+    waits = {"place": 11, "itinerary": [{"step": "drive", "to": 12, "depart_s": "09:00"}]}
+    site = {"place": "Mill Lane", "outlets": 1, "price": "0.30"}
+    running = tw.start(town | {"vehicle": [waits], "charger": [site], "grid": {"limit_w": "5 kW"}})
+    running.add({"place": "Main Street", "itinerary": [{"step": "drive", "to": degrees(32)}]})
+    running.save(tmp_path / "town.toml")
+    run = running.finish()
+
+    assert [(row["from"], row["to"]) for row in run.roads] == [("12", "32"), ("11", "12")]
+    assert tw.simulate(tmp_path / "town.toml").to_geojson() == run.to_geojson()
+
+
 def test_added_road_and_its_gate_may_end_at_coordinates(town):
     ends = [degrees(32), degrees(24)]
     town["road"].append({"ends": ends, "name": "New Bridge"})
