@@ -32,7 +32,7 @@ async def change_seller(world: EmptyWorld, process: AgentProcess, change: Seller
 def conditions_of(process: AgentProcess) -> Conditions | None:
     """Return a seller's present price, limit and closure; None while it is offline."""
     control = _control_of(process)
-    return None if control is None else control.conditions
+    return None if control is None or process.is_failing else control.conditions
 
 
 def saved_change(process: AgentProcess) -> SellerChange:

@@ -1,0 +1,76 @@
+"""Lets a seller fail in a study with no more loss than in any other simulation.
+
+A study reads its meters rarely, bills large slices and sends limits that last a day. A site with
+the usual settings has billed almost all its delivery at any moment, and its devices stop within
+seconds. So a study's site catches up just before it fails.
+
+Holds in a scenario outlast its longest `fault`. A study has none, and must not know its changes in
+advance, so its holds outlast any failure of up to a day.
+"""
+
+import asyncio
+import math
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from charger_agent.agent import ChargerAgent
+from ledger_core.units import S_PER_DAY
+from parking_agent.agent import ParkingAgent
+from scenarios.schema.programs import CAR_PARK, CHARGER
+from scenarios.simulation.agent_process import AgentProcess
+from scenarios.simulation.client import NODE
+from tangleway.negotiation import SERVICES
+
+if TYPE_CHECKING:
+    from scenarios.simulation.world import World
+
+FAILURE_MAX_S = S_PER_DAY
+"""The longest failure that costs a study's sites no signed payment. [simulated s]"""
+
+PAID_AT_ONCE = frozenset(each.seller for name, each in SERVICES.items() if not name.on_hold)
+"""The roles of sellers that need no holds."""
+
+VOUCHER_WAIT_S = 0.05
+"""The longest wait for the vouchers that answer the last bills. [real s]"""
+
+POLL_INTERVAL_S = 0.001
+"""How often the vouchers are looked for. [real s]"""
+
+
+def lengthen_holds(world: "World") -> None:
+    """Let the holds of a study's sites outlast a failure, before they start."""
+    outage_s = math.ceil(FAILURE_MAX_S / world.scenario.speed)
+    for site in world.sellers:
+        if site.agent.kind in (CHARGER, CAR_PARK):
+            ledger = replace(site.settings.ledger, outage_s=outage_s)
+            site.settings = replace(site.settings, ledger=ledger)
+
+
+def sellers_outlasted(world: "World", whom: str, lasts_s: float) -> list[str]:
+    """Return the sellers whose holds may expire while a process is offline. [real s]"""
+    return [
+        seller.name
+        for seller in world.sellers
+        if whom in (NODE, seller.name)
+        and lasts_s > seller.settings.ledger.outage_s
+        and seller.agent.kind.name not in PAID_AT_ONCE
+    ]
+
+
+async def prepare_failure(world: "World", process: AgentProcess) -> float:
+    """Bring a seller's bills and journal up to date; return how long that took. [real s]"""
+    began_s = world.loop.time()
+    agent = process.running_agent
+    if isinstance(agent, ChargerAgent | ParkingAgent) and agent.sessions is not None:
+        process.is_failing = True
+        sales = list(agent.sessions.running.values())
+        with suppress(TimeoutError):
+            async with asyncio.timeout(VOUCHER_WAIT_S):
+                await asyncio.gather(*(sale.bill_now() for sale in sales))
+                while any(sale.awaits_voucher for sale in sales):  # noqa: ASYNC110 (no event)
+                    await asyncio.sleep(POLL_INTERVAL_S)
+        process.is_failing = False
+    process.journal.write_deferred()
+    return world.loop.time() - began_s
