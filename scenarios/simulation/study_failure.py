@@ -59,15 +59,18 @@ def sellers_outlasted(world: "World", whom: str, lasts_s: float) -> list[str]:
     ]
 
 
-async def prepare_failure(world: "World", process: AgentProcess) -> float:
-    """Bring a seller's bills and journal up to date; return how long that took. [real s]"""
+async def prepare_failure(world: "World", process: AgentProcess, *, lasts_s: float) -> float:
+    """Bring a seller's bills and journal up to date; return how long that took. [real s]
+
+    That time is a part of the failure, which `lasts_s`. [real s]
+    """
     began_s = world.loop.time()
     agent = process.running_agent
     if isinstance(agent, ChargerAgent | ParkingAgent) and agent.sessions is not None:
         process.is_failing = True
         sales = list(agent.sessions.running.values())
         with suppress(TimeoutError):
-            async with asyncio.timeout(VOUCHER_WAIT_S):
+            async with asyncio.timeout(min(VOUCHER_WAIT_S, lasts_s / 2)):
                 await asyncio.gather(*(sale.bill_now() for sale in sales))
                 while any(sale.awaits_voucher for sale in sales):  # noqa: ASYNC110 (no event)
                     await asyncio.sleep(POLL_INTERVAL_S)

@@ -14,9 +14,6 @@ ADVERT_WAIT_S = (0.1, 1.0)
 """The shortest and the longest wait for the advert of a gate that may be offline. Between them, the
 wait ends when the car reaches the gate. [real s]"""
 
-ENTRY_M = 0.001
-"""Where a car stops on a closed road: a stop at 0 would count as one on the road before it. [m]"""
-
 
 class ClosedRoads:
     """The roads that are closed to one car."""
@@ -29,7 +26,7 @@ class ClosedRoads:
         """The closed gate that has kept the car from entering the latest road; empty if none."""
 
     async def may_enter(self, crossing: RouteCrossing) -> bool:
-        """Drive to the beginning of a gate's road; stop there and return False if it is closed."""
+        """Drive to the beginning of a gate's road; if it is closed, stop there and return False."""
         clock = self._clock
         journey = self._car.journey
         assert journey is not None, "the car is on its way"
@@ -48,7 +45,7 @@ class ClosedRoads:
         for gate, _ in road.gates:
             if await self._is_closed(gate, within_s=within_s):
                 self.stopped_by = gate
-                self._car.stand(at_m=crossing.at_m - along_m + ENTRY_M, since_s=enters_s)
+                self._car.stop_before(road, enters_s)
                 return False
         return True
 
