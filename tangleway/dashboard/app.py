@@ -137,6 +137,9 @@ class DashboardApp(ViewApp):
         Binding("escape", "back", "Back", show=False),
     ]
 
+    OWN_HELP: ClassVar[dict[str, str]] = {}
+    """Lines of the help page that differ in this kind of dashboard; an empty one is left out."""
+
     def __init__(
         self,
         viewer: Viewer,
@@ -406,6 +409,7 @@ class DashboardApp(ViewApp):
             has_site=self._site is not None,
             has_sales=self._past is not None,
             has_gates=bool(self._gates),
+            replaced=self.OWN_HELP,
         )
         self.push_screen(HelpScreen(lines))
 

@@ -19,8 +19,11 @@ def terminal_trouble() -> str:
     return ""
 
 
-def check_terminal() -> None:
+def check_terminal(*, instead: str = "") -> None:
     """Check that there is a suitable terminal.
+
+    Args:
+        instead: The remedy for the error, if the usual commands are none.
 
     Raises:
         TerminalError: There is no terminal, or it cannot move its cursor.
@@ -29,4 +32,4 @@ def check_terminal() -> None:
     if trouble:
         from tangleway.dashboard.errors import TerminalError
 
-        raise TerminalError(trouble)
+        raise TerminalError(f"{trouble.partition(':')[0]}: {instead}." if instead else trouble)

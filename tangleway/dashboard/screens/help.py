@@ -1,5 +1,6 @@
 """Help for all keys and signs, those of the present screen first, on one page of 80 x 24."""
 
+from collections.abc import Mapping
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -96,10 +97,16 @@ def help_lines(
     has_site: bool = False,
     has_sales: bool = False,
     has_gates: bool = False,
+    replaced: Mapping[str, str] | None = None,
 ) -> list[Line]:
-    """Return the lines of the page, beginning with the keys of one screen."""
+    """Return the lines of the page, beginning with the keys of one screen.
+
+    Args:
+        replaced: Other lines by their subject; an empty one is left out.
+    """
     keys = dict(SITE_KEYS.get(each[0], each) if has_site else each for each in KEYS)
     keys |= [SALES_KEYS] if has_sales else []
+    keys = {name: text for name, text in {**keys, **(replaced or {})}.items() if text}
     subjects = OWN_SUBJECTS.get(screen, TABLE_SUBJECTS)
     if has_gates:  # The page has no room for another line.
         keys |= GATE_KEYS

@@ -1,0 +1,214 @@
+"""The dashboard on a town in virtual time: `town.show()`, and `simulate --watch` and `--record`."""
+
+import json
+import math
+
+import pytest
+
+import tangleway as tw
+from ledger_core import InputError
+from tangleway.dashboard import town_window
+from tangleway.dashboard.recording import Recording
+from tangleway.dashboard.replaying import ReplayViewer
+from tangleway.dashboard.screens.help import HelpScreen
+from tangleway.dashboard.town_viewer import TownViewer
+from tangleway.dashboard.town_window import INTERRUPTED, TownApp
+from tangleway.runtime import SystemClock
+from tests.support.patience import until
+from tests.support.processes.running_command import run_here
+from tests.unit.tangleway.dashboard.still import picture
+
+CHARGE = {"step": "charge", "energy_wh": "11 kWh"}
+SCENARIO = {
+    "begins_at": "08:00",
+    "charger": [{"name": "mill", "price": "0.30", "outlets": [{"name": "1"}]}],
+    "vehicle": [{"name": "car", "charge_percent": 10, "itinerary": [CHARGE]}],
+}
+
+
+@pytest.fixture
+def town():
+    with tw.start(SCENARIO) as town:
+        yield town
+
+
+def app_of(town, **options):
+    return TownApp(TownViewer(town, clock=SystemClock(), finish=town.outcome, **options))
+
+
+async def shows(app, text):
+    await until(lambda: text in picture(app))
+
+
+@pytest.mark.heavy
+async def test_steps_move_the_town_by_exact_minutes_and_never_backwards(town):
+    app = app_of(town)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await shows(app, "08:00   PAUSED")
+        assert ". Step" in picture(app)
+
+        await pilot.press(".", ".", "}")
+        await shows(app, "08:12   PAUSED")
+        assert town.time_s == 12 * 60
+
+        await pilot.press("[", "3")
+        await shows(app, "PAUSED 08:12")
+        assert town.time_s == 12 * 60
+        assert [each.message for each in app._notifications] == [TownApp.ONLY_IN_REPLAY]
+
+
+@pytest.mark.heavy
+async def test_space_stops_the_town_itself_and_keys_choose_the_speed(town):
+    app = app_of(town, speed=7.0)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("space")
+        await until(lambda: town.time_s > 0)
+        await pilot.press(")")
+        await shows(app, "x15")
+        await pilot.press("(")
+        await shows(app, "x7")
+
+        await pilot.press("space")
+        paused_s = town.time_s
+        await pilot.press("2", "6", "1", ".")
+        await until(lambda: town.time_s >= paused_s + 59)
+
+        assert town.time_s == pytest.approx(paused_s + 60)
+
+
+@pytest.mark.heavy
+async def test_town_watched_to_its_end_shows_the_result_of_the_plain_run(town):
+    app = app_of(town, speed=math.inf, is_playing=True)
+    async with app.run_test(size=(80, 24)):
+        await shows(app, "All is paid")
+        assert " END " in picture(app)
+
+    assert town.finish().sales == tw.simulate(SCENARIO).sales
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(("key", "code"), [("q", 0), ("ctrl+c", INTERRUPTED)])
+async def test_help_names_the_towns_keys_and_both_ways_to_leave(town, key, code):
+    app = app_of(town)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("?")
+        assert isinstance(app.screen, HelpScreen)
+        text = picture(app)
+        assert all(line in text for line in TownApp.OWN_HELP.values())
+        assert "freezes" not in text
+
+        await pilot.press("escape", key)
+
+    assert app.return_value == code
+
+
+class SteppedClock:
+    """A real clock on which sleeping takes no time, and which ends the viewer after a while."""
+
+    speed = 1.0
+
+    def __init__(self, until_s):
+        self._now_s = 0.0
+        self._until_s = until_s
+
+    def story_s(self):
+        return self._now_s
+
+    async def sleep(self, seconds):
+        self._now_s += seconds
+        if self._now_s > self._until_s:
+            raise TimeoutError
+
+
+@pytest.mark.parametrize("speed", [0.5, 60.0, 333.0])
+async def test_town_runs_at_any_speed(town, speed):
+    viewer = TownViewer(
+        town, clock=SteppedClock(2.01), finish=town.outcome, speed=speed, is_playing=True
+    )
+
+    with pytest.raises(TimeoutError):
+        await viewer.run()
+
+    assert town.time_s == pytest.approx(2 * speed, rel=0.01)
+
+
+@pytest.fixture
+def keys(monkeypatch):
+    """Let the dashboard run without a terminal; it gets the keys in the returned list."""
+    pressed = []
+
+    async def press(pilot):
+        *first, last = pressed
+        await pilot.press(*first)
+        await until(lambda: "COMPUTING" not in pilot.app.viewer.playback_state)
+        await pilot.press(last)
+
+    monkeypatch.setattr("tangleway.dashboard.terminal_check.terminal_trouble", lambda: "")
+    monkeypatch.setattr(town_window, "prepare_state_folder", lambda _: None)
+    monkeypatch.setattr(town_window, "show", lambda app: app.run(headless=True, auto_pilot=press))
+    return pressed
+
+
+@pytest.mark.heavy
+def test_script_continues_where_its_user_has_left_the_dashboard(town, keys):
+    town.run_until("08:10")
+    keys += [".", "q"]
+
+    town.show()
+
+    assert town.time_s == 11 * 60
+    keys[:] = ["ctrl+c"]
+    with pytest.raises(KeyboardInterrupt):
+        town.show()
+
+
+@pytest.mark.parametrize(
+    ("speed", "reason"),
+    [(60, "needs a terminal: .*record="), (0, "above 0"), ("fast", "above 0"), (math.nan, "above")],
+)
+def test_show_says_why_it_cannot_open(town, speed, reason):
+    with pytest.raises(InputError, match=reason):
+        town.show(speed=speed)
+
+
+def simulate(tmp_path, *options):
+    ran = run_here("simulate", "one_charge", "--json", tmp_path / "result.json", *options)
+    assert ran.returncode == 0, ran.stderr
+    result = json.loads((tmp_path / "result.json").read_text())
+    return result | {"wall_s": 0}
+
+
+@pytest.mark.heavy
+def test_recorded_or_watched_command_has_the_plain_result(tmp_path, keys):
+    path = tmp_path / "day.rec"
+    keys += ["space", "q"]
+
+    plain = simulate(tmp_path, "--times", "2")
+    assert simulate(tmp_path, "--times", "2", "--record", path) == plain
+    assert simulate(tmp_path, "--times", "2", "--watch", "--speed", "500") == plain
+
+    viewer = ReplayViewer(Recording(path), clock=SystemClock())
+    viewer.seek(math.inf)
+    assert viewer.shown.run.ok
+    earned = sum(agent.earned for agent in viewer.shown.agents.values())
+    assert earned == round(sum(sale["paid"] for sale in plain["sales"]) * 1_000_000) > 0
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [
+        (["--record", "day.rec", "--seeds", "1..2"], "--record needs a single seed"),
+        (["--watch", "--seeds", "1..2"], "--watch needs a single seed"),
+        (["--speed", "5"], "add --watch"),
+        (["--watch", "--speed", "0"], "--speed must be a number above 0"),
+        (["--watch"], "needs a terminal: use --record FILE"),
+        (["--record", "missing/day.rec"], "cannot be written"),
+    ],
+)
+def test_command_refuses_options_that_cannot_work(options, reason, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    ran = run_here("simulate", "one_charge", *options)
+
+    assert (ran.returncode, reason in " ".join(ran.stderr.split())) == (2, True), ran.stderr
+    assert not list(tmp_path.iterdir())
