@@ -89,16 +89,15 @@ class MinuteLog:
         midnight_us = round(dt.datetime.combine(now, dt.time(), site.zone).timestamp()) * US_PER_S
         return max([0, site.seller.power.grid_w, *(it.peak_w for it in self.since(midnight_us))])
 
-    def writer(self) -> Callable[[Connection], None]:
+    def writer(self, *, confirmed_us: int) -> Callable[[Connection], None]:
         """Return a function that stores what has changed by now, and deletes old minutes."""
         rows = [msgspec.structs.asdict(each) for each in self.since(self._saved_until_us)]
 
         def write(file: Connection) -> None:
             if rows:
-                last_us = rows[-1]["start_us"]
-                is_kept = MINUTES.c.start_us.between(last_us - MINUTES_KEPT * MINUTE_US, last_us)
+                is_old = MINUTES.c.start_us < confirmed_us - MINUTES_KEPT * MINUTE_US
                 file.execute(MINUTES.insert().prefix_with("OR REPLACE"), rows)
-                file.execute(MINUTES.delete().where(~is_kept))
-                self._saved_until_us = last_us
+                file.execute(MINUTES.delete().where(is_old))
+                self._saved_until_us = rows[-1]["start_us"]
 
         return write

@@ -14,6 +14,7 @@ from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.solar_days import SolarLog
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
 from tangleway.negotiation import DialogueState
+from tangleway.runtime import confirmed_us
 
 QUARTERS_KEPT_US = 35 * US_PER_DAY
 
@@ -118,11 +119,12 @@ class QuarterLog:
         if not (rows := [msgspec.structs.asdict(each) for each in self._unsaved.values()]):
             return
         current_us = self._sampled_us - self._sampled_us % QUARTER_US
-        write_minutes = self.minutes.writer()
-        write_solar = self.solar.writer()
+        sure_us = min(current_us, confirmed_us(self._site.ports.clock))
+        write_minutes = self.minutes.writer(confirmed_us=sure_us)
+        write_solar = self.solar.writer(confirmed_us=sure_us)
 
         def write(file: Connection) -> None:
-            is_old = QUARTERS.c.start_us < current_us - QUARTERS_KEPT_US
+            is_old = QUARTERS.c.start_us < sure_us - QUARTERS_KEPT_US
             file.execute(QUARTERS.insert().prefix_with("OR REPLACE"), rows)
             file.execute(QUARTERS.delete().where(is_old))
             write_minutes(file)

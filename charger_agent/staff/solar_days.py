@@ -58,15 +58,15 @@ class SolarLog:
         self._cars_wh += cars_w * step_s / S_PER_HOUR
         self._solar_wh += min(cars_w, surplus.latest_w or 0) * step_s / S_PER_HOUR
 
-    def writer(self) -> Callable[[Connection], None]:
+    def writer(self, *, confirmed_us: int) -> Callable[[Connection], None]:
         """Return a function that stores today's sums, and deletes old days."""
-        day = self._day
-        row = {"day": day, "cars_wh": self._cars_wh, "solar_wh": self._solar_wh}
+        today = dt.datetime.fromtimestamp(confirmed_us // US_PER_S, self._site.zone).date()
+        row = {"day": self._day, "cars_wh": self._cars_wh, "solar_wh": self._solar_wh}
 
         def write(file: Connection) -> None:
             if row["cars_wh"]:
                 file.execute(SOLAR_DAYS.insert().prefix_with("OR REPLACE"), row)
-                file.execute(SOLAR_DAYS.delete().where(SOLAR_DAYS.c.day < day - DAYS_KEPT))
+                file.execute(SOLAR_DAYS.delete().where(SOLAR_DAYS.c.day < today - DAYS_KEPT))
 
         return write
 

@@ -16,6 +16,7 @@ from parking_agent.car_parks.way_in import STRANGER_S
 from parking_agent.car_parks.way_out import ExitPorts, WayOut
 from parking_agent.passes.barrier import DRIVE_OFF_S
 from parking_agent.plates import Plate
+from tangleway.runtime import confirmed_us
 
 BAY_LEFT_S = 10
 """How long a bay's sensor must see no car before that counts: a driver who only moves the car is
@@ -399,7 +400,8 @@ class Departures:
 
     async def tidy_departures(self) -> None:
         """Forget the plates of cars that have left, and old lines of the list for staff."""
-        self._site.staff_list.forget_old(self._site.now_us())
+        sure_us = min(self._site.now_us(), confirmed_us(self._site.clock))
+        self._site.staff_list.forget_old(sure_us)
         plates = self._site.stays.site.stranger_plates
         expired = [at for at in plates if self._site.now_us() > at + STRANGER_S * US_PER_S]
         for at_us in expired:
@@ -407,8 +409,9 @@ class Departures:
             await self._site.save_all()
 
         for parked in self._site.stays.departed_with_traces:
-            kept_until_us = (parked.said_left_us or 0) + SAID_LEFT_KEPT_S * US_PER_S
-            if self._site.now_us() > kept_until_us and not self.way_out.has_just_left(parked):
+            said_us = parked.said_left_us
+            is_old = not said_us or sure_us > said_us + SAID_LEFT_KEPT_S * US_PER_S
+            if is_old and not self.way_out.has_just_left(parked):
                 parked.plate = None
                 parked.is_word_unconfirmed = False
                 parked.is_marked_gone = False

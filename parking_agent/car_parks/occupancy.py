@@ -10,7 +10,7 @@ from sqlmodel import Field, SQLModel
 
 from ledger_core import TanglewayError
 from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
-from tangleway.runtime import Clock, Journal, SqlJournal
+from tangleway.runtime import Clock, Journal, SqlJournal, confirmed_us
 
 QUARTER_US = 15 * S_PER_MINUTE * US_PER_S
 
@@ -66,17 +66,20 @@ class OccupancyLog:
         cars = self._count_cars()
         if start_us in self._cars and cars <= self._cars[start_us]:
             return
-        self._cars = {at: each for at, each in self._cars.items() if at > start_us - KEPT_US}
+        old_us = confirmed_us(self._clock) // QUARTER_US * QUARTER_US - KEPT_US
+        self._cars = {at: each for at, each in self._cars.items() if at > old_us}
         self._cars[start_us] = cars
         if isinstance(self._journal, SqlJournal):
             with contextlib.suppress(TanglewayError):  # A full disk has its own alert.
-                self._cars |= await self._journal.transact(partial(_store, start_us, cars))
+                self._cars |= await self._journal.transact(
+                    partial(_store, start_us, cars, old_us=old_us)
+                )
 
 
-def _store(start_us: int, cars: int, file: Connection) -> dict[int, int]:
+def _store(start_us: int, cars: int, file: Connection, *, old_us: int) -> dict[int, int]:
     """Store a count, unless an earlier run has a higher one; return all counts."""
     _Row.metadata.create_all(file)
-    file.execute(QUARTERS.delete().where(QUARTERS.c.start_us <= start_us - KEPT_US))
+    file.execute(QUARTERS.delete().where(QUARTERS.c.start_us <= old_us))
     stored = {row.start_us: row.cars for row in file.execute(select(QUARTERS))}
     stored[start_us] = max(cars, stored.get(start_us, 0))
     row = {"start_us": start_us, "cars": stored[start_us]}

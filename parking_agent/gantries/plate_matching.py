@@ -27,7 +27,7 @@ from tangleway.alerts.kinds.barriers import (
 )
 from tangleway.alerts.problem import Problem
 from tangleway.basics.plate_text import in_latin, plate_letters
-from tangleway.runtime import Clock
+from tangleway.runtime import Clock, confirmed_us
 
 POLL_INTERVAL_S = 0.5
 
@@ -35,7 +35,7 @@ SAME_CROSSING_US = 60 * US_PER_S
 """A plate that is read again so soon is the same crossing: cameras read it in many frames. [µs]"""
 
 EXPIRY_INTERVAL_US = S_PER_HOUR * US_PER_S
-"""How often old plates are deleted while no car passes. [µs]"""
+"""How often old plates are deleted. [µs]"""
 
 WAITING_MAX = 10_000
 """Length of each queue in memory: more than an hour of a full motorway."""
@@ -47,9 +47,10 @@ PLATE_LENGTH_MAX = 32
 async def expire_plates(unpaid: UnpaidCrossings, clock: Clock) -> None:
     """Delete old plates until cancelled, for a gantry whose camera has been removed."""
     while unpaid.file.exists():
-        with suppress(UnavailableError):
-            await asyncio.to_thread(unpaid.update, (), (), now_us=clock.now_us())
-        await clock.sleep(EXPIRY_INTERVAL_US / US_PER_S)
+        if now_us := confirmed_us(clock):
+            with suppress(UnavailableError):
+                await asyncio.to_thread(unpaid.expire, now_us)
+        await clock.sleep(EXPIRY_INTERVAL_US / US_PER_S if now_us else POLL_INTERVAL_S)
 
 
 class PlateMatching:
@@ -80,7 +81,8 @@ class PlateMatching:
         self._by_phone: list[PhonePayment] = []
         self.unmatched_by_phone: list[UnmatchedPayment] = []
         """The payments by phone that have settled nothing so far."""
-        self._saved_us = 0
+        self._expired_us: int | None = None
+        """The confirmed time at which old plates were last deleted. [µs since 1970]"""
         self._file_fault: Problem | None = None
         self._lock = asyncio.Lock()
 
@@ -115,21 +117,25 @@ class PlateMatching:
             self._read_camera(now_us)
             seen = list(self._seen)
             paid = list(self._paid)
-            is_expiry_due = abs(now_us - self._saved_us) >= EXPIRY_INTERVAL_US
+            sure_us = confirmed_us(self._clock)
+            last_us = self._expired_us
+            is_expiry_due = last_us is None or abs(sure_us - last_us) >= EXPIRY_INTERVAL_US
             if not (seen or paid or self._by_phone or is_expiry_due):
                 return
 
             self._seen.clear()
             self._paid.clear()
             try:
-                unmatched = await asyncio.to_thread(self._unpaid.update, seen, paid, now_us=now_us)
+                if is_expiry_due:
+                    await asyncio.to_thread(self._unpaid.expire, sure_us)
+                    self._expired_us = sure_us
+                unmatched = await asyncio.to_thread(self._unpaid.update, seen, paid)
             except UnavailableError as error:
                 self._seen += seen
                 self._paid += paid
                 self._file_fault = CROSSINGS_NOT_SAVED.quoting(str(error))
             else:
                 self._unmatched += unmatched
-                self._saved_us = now_us
                 self._file_fault = None
                 if self._by_phone or self.unmatched_by_phone or is_expiry_due:
                     await self._settle_by_phone(now_us)
@@ -148,20 +154,20 @@ class PlateMatching:
         """See `UnpaidCrossings.dismiss`."""
         async with self._lock:
             now_us = self._clock.now_us()
-            count = await asyncio.to_thread(self._unpaid.dismiss, sessions, now_us=now_us)
+            count = await asyncio.to_thread(self._unpaid.dismiss, sessions)
             await self._settle_by_phone(now_us)
             return count
 
     async def remove(self, ids: Collection[str]) -> list[int]:
         """See `UnpaidCrossings.remove`."""
         async with self._lock:
-            return await asyncio.to_thread(self._unpaid.remove, ids, now_us=self._clock.now_us())
+            return await asyncio.to_thread(self._unpaid.remove, ids)
 
     async def unpaid_plates(self) -> UnpaidPlates | None:
         """Return the number and the latest times of the unpaid crossings; None if unknown."""
         async with self._lock:
             try:
-                return await asyncio.to_thread(self._unpaid.summary, now_us=self._clock.now_us())
+                return await asyncio.to_thread(self._unpaid.summary)
             except UnavailableError:  # `save` reports that.
                 return None
 

@@ -121,14 +121,20 @@ class UnpaidCrossings:
         return cls(journal.with_name(f"{gantry}.plates"))
 
     def update(
-        self, seen: Sequence[SeenCrossing], paid: Sequence[PaidCrossing], *, now_us: int
+        self, seen: Sequence[SeenCrossing], paid: Sequence[PaidCrossing]
     ) -> list[PaidCrossing]:
         """Add crossings, and delete one for each payment. Return the payments that found none."""
-        with self._transaction(now_us) as file:
+        with self._transaction() as file:
             if seen:
                 rows = [each._asdict() for each in seen]
                 file.execute(CROSSINGS.insert().prefix_with("OR IGNORE"), rows)
             return [each for each in paid if not _delete_nearest(file, each)]
+
+    def expire(self, confirmed_us: int) -> None:
+        """Delete what is too old at a time that the ledger has confirmed. [µs since 1970]"""
+        with self._transaction() as file:
+            for table in (CROSSINGS, PAYMENTS):
+                file.execute(table.delete().where(table.c.at_us <= confirmed_us - KEPT_US))
 
     def settle(self, new: Sequence[PhonePayment], *, now_us: int) -> list[UnmatchedPayment]:
         """Delete the oldest crossing of each payment's plate; return the payments that have none.
@@ -137,7 +143,7 @@ class UnpaidCrossings:
         have paid on the way there.
         """
         row = PAYMENTS.c
-        with self._transaction(now_us) as file:
+        with self._transaction() as file:
             for each in new:  # After a crash, the same payment may come again.
                 added = file.execute(PAYMENTS.insert().prefix_with("OR IGNORE"), each._asdict())
                 if added.rowcount:
@@ -148,25 +154,25 @@ class UnpaidCrossings:
                 _settle_oldest(file, payment, since_us=payment.at_us - MATCH_US)
             return _unmatched(file)
 
-    def unmatched(self, *, now_us: int) -> list[UnmatchedPayment]:
+    def unmatched(self) -> list[UnmatchedPayment]:
         """Return the payments by phone that have settled nothing, oldest first."""
-        with self._transaction(now_us) as file:
+        with self._transaction() as file:
             return _unmatched(file)
 
-    def dismiss(self, sessions: Collection[str], *, now_us: int) -> int:
+    def dismiss(self, sessions: Collection[str]) -> int:
         """Stop listing the unmatched payments whose ids begin so; return how many there were."""
-        with self._transaction(now_us) as file:
+        with self._transaction() as file:
             listed = (each.session for each in _unmatched(file))
             named = [each for each in listed if each.startswith(tuple(sessions))]
             for session in named:
                 _close_payment(file, session)
             return len(named)
 
-    def of_plate(self, typed: str, *, now_us: int) -> dict[str, int]:
+    def of_plate(self, typed: str) -> dict[str, int]:
         """Return the times of a plate's unpaid crossings by their ids, oldest first."""
         letters = plate_letters(in_latin(typed))
         row = CROSSINGS.c
-        with self._transaction(now_us) as file:
+        with self._transaction() as file:
             rows = file.execute(select(CROSSING_ID, row.at_us, row.plate).order_by(row.at_us))
             return {
                 name: at_us
@@ -174,37 +180,34 @@ class UnpaidCrossings:
                 if plate_letters(in_latin(plate)) == letters
             }
 
-    def remove(self, ids: Collection[str], *, now_us: int) -> list[int]:
+    def remove(self, ids: Collection[str]) -> list[int]:
         """Delete the crossings with some ids from `of_plate`, and return their times."""
-        with self._transaction(now_us) as file:
+        with self._transaction() as file:
             is_named = CROSSING_ID.in_(ids)
             times_us = [*file.execute(select(CROSSINGS.c.at_us).where(is_named)).scalars()]
             file.execute(CROSSINGS.delete().where(is_named))
             return times_us
 
-    def all(self, *, now_us: int) -> list[SeenCrossing]:
+    def all(self) -> list[SeenCrossing]:
         """Return the unpaid crossings, oldest first."""
-        with self._transaction(now_us) as file:
+        with self._transaction() as file:
             rows = file.execute(select(CROSSINGS).order_by(CROSSINGS.c.at_us))
             return [SeenCrossing(*each) for each in rows]
 
-    def summary(self, *, now_us: int) -> UnpaidPlates:
+    def summary(self) -> UnpaidPlates:
         """Return how many crossings are unpaid, and when the latest ones were."""
         latest = select(CROSSINGS.c.at_us).order_by(CROSSINGS.c.at_us.desc()).limit(TIMES_LISTED)
-        with self._transaction(now_us) as file:
+        with self._transaction() as file:
             count = file.execute(select(func.count()).select_from(CROSSINGS)).scalar_one()
             return UnpaidPlates(count=count, latest_us=tuple(file.execute(latest).scalars()))
 
     @contextmanager
-    def _transaction(self, now_us: int) -> Iterator[Connection]:
-        """Open the file, and delete the crossings that are too old."""
+    def _transaction(self) -> Iterator[Connection]:
         try:
             make_private(self.file)
             with self._engine.begin() as file:
                 file.exec_driver_sql("PRAGMA secure_delete = ON")
                 _Row.metadata.create_all(file)
-                for table in (CROSSINGS, PAYMENTS):
-                    file.execute(table.delete().where(table.c.at_us <= now_us - KEPT_US))
                 yield file
         except (DBAPIError, OSError) as error:
             cause = error.orig if isinstance(error, DBAPIError) else error.strerror

@@ -108,7 +108,7 @@ class TollSeller:
     @property
     def unpaid(self):
         file = UnpaidCrossings.beside(Path(self.settings.journal), gantry=self.settings.name)
-        return [each.plate for each in file.all(now_us=self.road.clock.now_us())]
+        return [each.plate for each in file.all()]
 
 
 def backup_of(road, name):

@@ -17,7 +17,6 @@ from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.cli.terminal.table_output import PRINTED, TableFormat, write_table
 from tangleway.operations.folders.network_currency import adopt_currency, settings_currency
 from tangleway.operations.sites.gates import FoundGate, gates_at
-from tangleway.runtime import SystemClock
 
 HEAD = ("time", "plate")
 
@@ -27,11 +26,10 @@ TIME = "%Y-%m-%d %H:%M:%S"
 def show_unpaid(config: Path, *, output: Path, form: TableFormat | None, json: bool) -> None:
     """Print a gantry's unpaid crossings, or write them to a file."""
     gantry = _gantry_at(config)
-    now_us = SystemClock().now_us()
     file = _list_of(gantry)
     adopt_time_zone(gantry.settings_file)
-    rows = [(_local(at_us), plate) for at_us, plate in file.all(now_us=now_us)]
-    unmatched = file.unmatched(now_us=now_us)
+    rows = [(_local(at_us), plate) for at_us, plate in file.all()]
+    unmatched = file.unmatched()
 
     if output != PRINTED or (form is not None and not json):
         write_table(SalesTable("unpaid", HEAD, rows), output, form)
@@ -74,7 +72,7 @@ def find_crossing(config: Path, plate: str, *, at: str) -> tuple[FoundGate, str]
         InputError: There is no such crossing.
     """
     gantry = _gantry_at(config)
-    crossings = _list_of(gantry).of_plate(plate, now_us=SystemClock().now_us())
+    crossings = _list_of(gantry).of_plate(plate)
     adopt_time_zone(gantry.settings_file)
     for name, at_us in crossings.items():
         day, time = f"{_local(at_us):{TIME}}".split()

@@ -25,7 +25,7 @@ from tangleway.alerts.kinds import bank as kinds
 from tangleway.kiosk.bank.provider import EXCESS, BankProvider, RefundStatus, Repayments
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.repayments import REFUND_FAILS_US, KnownRepayments
-from tangleway.runtime import Runtime, SqlJournal
+from tangleway.runtime import Runtime, SqlJournal, confirmed_us
 
 REPEATED_US = 23 * S_PER_HOUR * US_PER_S
 """How long an unconfirmed refund is requested again: Stripe keeps a key for a day. [µs]"""
@@ -298,7 +298,7 @@ class BankRefunds:
         return self._compared[name] != self._known.of(self._parts[name])
 
     def _is_over(self, order: _Order) -> bool:
-        is_old = self._clock.now_us() >= order.since_us + REFUND_FAILS_US
+        is_old = confirmed_us(self._clock) >= order.since_us + REFUND_FAILS_US
         return is_old and order.status not in _WAITING
 
     def _lock(self, payment_id: str) -> asyncio.Lock:

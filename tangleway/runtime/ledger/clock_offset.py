@@ -14,7 +14,7 @@ from structlog.typing import FilteringBoundLogger
 from ledger_core import CLOCK_SKEW_MAX_US, TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.basics.python_versions import runtime_checkable
-from tangleway.runtime.clock import Clock, physics_s
+from tangleway.runtime.clock import Clock, confirm_time, physics_s
 from tangleway.runtime.ledger.port import LedgerPort
 
 LOOK_S = 60.0
@@ -70,6 +70,7 @@ class ClockOffset:
     async def look(self, ledger: LedgerPort, clock: Clock) -> None:
         """Ask the node for its time once; if it is unavailable, change nothing."""
         if not isinstance(ledger, TimedLedger):
+            confirm_time(clock, clock.now_us())
             self.is_checked = True
             return
         asked_s = physics_s(clock)  # The time of day may be set before the answer comes.
@@ -81,6 +82,7 @@ class ClockOffset:
             way_back_us = round((physics_s(clock) - asked_s) / 2 * US_PER_S)
             ahead_us = clock.now_us() - way_back_us - info.at_us
             self.ahead_us = ahead_us if abs(ahead_us) > CLOCK_SKEW_MAX_US else 0
+            confirm_time(clock, info.at_us)
             self.is_checked = True
             self.on_answer()
 

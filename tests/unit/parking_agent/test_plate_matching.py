@@ -46,7 +46,7 @@ class Gantry:
     @property
     def unpaid(self):
         now_us = self.clock.now_us()
-        return [(plate, (now_us - at_us) // 10**6) for at_us, plate in self.file.all(now_us=now_us)]
+        return [(plate, (now_us - at_us) // 10**6) for at_us, plate in self.file.all()]
 
 
 @pytest.fixture
@@ -79,7 +79,7 @@ async def test_payment_by_phone_is_listed_unless_its_car_passes_soon(gantry, aft
 async def test_mistyped_plate_needs_both_commands_that_its_alert_names(gantry):
     await gantry.see(PLATE)
     await gantry.pay_by_phone("X-YZ 987", "aa")
-    await gantry.matching.remove([*gantry.file.of_plate(PLATE, now_us=gantry.clock.now_us())])
+    await gantry.matching.remove([*gantry.file.of_plate(PLATE)])
     assert (gantry.unpaid, list(gantry.matching.faults)) == ([], ["payments"])
 
     await gantry.matching.dismiss(["a"])
@@ -89,7 +89,7 @@ async def test_mistyped_plate_needs_both_commands_that_its_alert_names(gantry):
 
 async def test_staff_remove_only_the_named_crossing_of_two_at_the_same_time(gantry):
     await gantry.see(PLATE, NEIGHBOUR)
-    await gantry.matching.remove([*gantry.file.of_plate("m tw 11", now_us=gantry.clock.now_us())])
+    await gantry.matching.remove([*gantry.file.of_plate("m tw 11")])
     assert gantry.unpaid == [(PLATE, 0)]
 
 

@@ -63,8 +63,8 @@ def test_staff_list_and_export_the_unpaid_crossings():
     assert "never run with a camera" in run_here(*UNPAID).stderr
 
     now_us = time.time_ns() // 1_000
-    seen = [SeenCrossing(now_us, "=F-RE 1"), SeenCrossing(now_us - 10**7, "MÜ-X 2")]
-    UnpaidCrossings(Path("ring/ring.plates")).update(seen, [], now_us=now_us)
+    seen = [SeenCrossing(now_us, "=F-RE 1"), SeenCrossing(1, "MÜ-X 2")]  # Reading deletes nothing.
+    UnpaidCrossings(Path("ring/ring.plates")).update(seen, [])
     lines = run_here(*UNPAID).stdout.splitlines()
     assert [each[21:].strip() for each in lines] == ["plate", "MÜ-X 2", "=F-RE 1"]
     assert json.loads(run_here(*UNPAID, "--json").stdout)["passages"][0]["plate"] == "MÜ-X 2"
