@@ -4,18 +4,24 @@ A site lists its sellers as `name@digits`, with the first digits of their keys. 
 keeps the digits of each name that it has seen. If they now have another name, that is a renaming.
 """
 
+import sqlite3
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 import msgspec
 from msgspec.structs import replace
+from sqlalchemy import or_
 
-from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage, load_sales
+from tangleway.kiosk.sales.sale_store import SaleQuery, write_sale
+from tangleway.kiosk.sales.sale_tables import IS_OPEN, PARKINGS
+from tangleway.kiosk.sales.saved_sales import VisitorSale
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.runtime import JournalNotes, JournalReader, Runtime, is_journal_missing
 from tangleway.runtime.journal.note_kinds import NoteKind
 
 NOTE = NoteKind("kiosk seller names", dict[str, str])
+
+_NEED_SELLER = SaleQuery(VisitorSale, or_(IS_OPEN, PARKINGS.c.stay != ""))
 
 
 def _digits_by_name(sellers: Iterable[str]) -> dict[str, str]:
@@ -49,12 +55,10 @@ async def follow_new_names(runtime: Runtime, sellers: Iterable[str]) -> dict[str
     if latest == known:
         return renamed
 
-    changes = notes.change("", latest)
-    sales = JournalNotes(runtime.journal, SALE_NOTE)
-    for sale in await load_sales(runtime.journal) if renamed else ():
-        is_open = sale.stage is not SaleStage.ENDED or sale.stay
-        if is_open and (name := renamed.get(sale.quote.seller)):
-            quote = replace(sale.quote, seller=name)
-            changes |= sales.change(sale.number, replace(sale, quote=quote))
-    await runtime.journal.note_all(changes)
+    def rename(file: sqlite3.Connection) -> None:
+        for sale in _NEED_SELLER.run(file) if renamed else ():
+            if name := renamed.get(sale.quote.seller):
+                write_sale(file, replace(sale, quote=replace(sale.quote, seller=name)))
+
+    await runtime.journal.write_tables(rename, notes.change("", latest))
     return renamed

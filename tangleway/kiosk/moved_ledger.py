@@ -6,11 +6,12 @@ Each ledger has another network number, by which a move is noticed.
 
 from pathlib import Path
 
-import msgspec
+from sqlalchemy import select
 
 from tangleway.kiosk.sales.network_refunds import earlier_refunds_note
 from tangleway.kiosk.sales.refunds import REFUNDS_NOTE
-from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage
+from tangleway.kiosk.sales.sale_store import Statement, read_stored
+from tangleway.kiosk.sales.sale_tables import IS_INSIDE, IS_OPEN, PARKINGS, SALES
 from tangleway.runtime import JournalNotes, JournalReader, Runtime, is_journal_missing
 from tangleway.runtime.accounts import KIOSK_REFUNDS_US
 from tangleway.runtime.journal.note_kinds import NoteKind
@@ -20,12 +21,9 @@ NETWORK_NOTE = NoteKind("kiosk network number", int)
 MOVED_NOTE = NoteKind("kiosk moved at", int)
 """The journal key for the time of the latest move. [µs since 1970]"""
 
-
-class _SaleState(msgspec.Struct):
-    """The fields of a saved sale that show whether it is over."""
-
-    stage: str = ""
-    is_inside: bool = False
+_NOT_OVER = Statement(
+    select(SALES.c.number).where(IS_OPEN).union_all(select(PARKINGS.c.sale).where(IS_INSIDE))
+)
 
 
 def has_open_business(folder: Path) -> bool:
@@ -33,9 +31,7 @@ def has_open_business(folder: Path) -> bool:
     if is_journal_missing(file := folder / "journal.db"):
         return False
     with JournalReader(file) as journal:
-        sales = (msgspec.json.decode(each, type=_SaleState) for each in journal.notes(SALE_NOTE))
-        is_selling = any(each.stage != SaleStage.ENDED or each.is_inside for each in sales)
-        return is_selling or journal.needs_ledger()
+        return bool(read_stored(journal, _NOT_OVER)) or journal.needs_ledger()
 
 
 async def has_moved_lately(runtime: Runtime) -> bool:

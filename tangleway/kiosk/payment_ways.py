@@ -3,21 +3,21 @@
 from collections.abc import Collection
 from pathlib import Path
 
-import msgspec
+from sqlalchemy import select
 
 from tangleway.kiosk.bank.records import stored_bank_payments
 from tangleway.kiosk.members.charge_table import members_by_dialogue
-from tangleway.kiosk.sales.saved_sales import BANK_PAYER, MEMBER_PAYER, SALE_NOTE
+from tangleway.kiosk.sales.sale_store import Statement, read_stored
+from tangleway.kiosk.sales.sale_tables import PARTS, SALES
+from tangleway.kiosk.sales.saved_sales import BANK_PAYER, MEMBER_PAYER
 from tangleway.records.listed_sales import PaymentWay
-from tangleway.runtime import JournalDamagedError, JournalReader
+from tangleway.runtime import JournalReader
 
-
-class _Payer(msgspec.Struct):
-    """The parts of a `VisitorSale` that link its payer to its dialogues."""
-
-    payer: str
-    dialogue: str = ""
-    parts: dict[str, msgspec.Raw] = {}
+_PAYERS_BY_DIALOGUE = Statement(
+    select(SALES.c.dialogue, SALES.c.payer).union_all(
+        select(PARTS.c.dialogue, SALES.c.payer).join(SALES, SALES.c.number == PARTS.c.sale)
+    )
+)
 
 
 def payment_ways(journal: Path, dialogues: Collection[str]) -> dict[str, PaymentWay]:
@@ -29,19 +29,12 @@ def payment_ways(journal: Path, dialogues: Collection[str]) -> dict[str, Payment
     """
     with JournalReader(journal) as reader:
         ways = dict.fromkeys(reader.dialogues(), PaymentWay.PREPAID_CARD)
-        notes = reader.notes(SALE_NOTE)
+        payers = read_stored(reader, _PAYERS_BY_DIALOGUE)
     ways |= dict.fromkeys(members_by_dialogue(journal), PaymentWay.MEMBER)
     for payment in stored_bank_payments(journal.parent):
         ways |= dict.fromkeys(payment.dialogues, PaymentWay.BANK_CARD)
 
-    try:
-        sales = list(map(msgspec.json.Decoder(_Payer).decode, notes))
-    except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise JournalDamagedError(
-            "a sale in the kiosk's journal cannot be read: restore the journal"
-        ) from error
-    for sale in sales:
-        ways |= dict.fromkeys((sale.dialogue, *sale.parts), _way_of(sale.payer))
+    ways |= {dialogue: _way_of(payer) for dialogue, payer in payers}
     return {each: ways[each] for each in dialogues if each in ways}
 
 

@@ -20,7 +20,14 @@ from ledger_core.units import US_PER_S
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.kiosk import RECEIPT_NOT_ISSUED
 from tangleway.kiosk.kiosk import Kiosk
-from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SaleStage, VisitorSale
+from tangleway.kiosk.sales.due_documents import DueDocuments
+from tangleway.kiosk.sales.saved_sales import (
+    MEMBER_PAYER,
+    ParkingSale,
+    SaleStage,
+    VisitorSale,
+    has_car_inside,
+)
 from tangleway.negotiation import Service, SessionReceipt, SessionReceiptError
 from tangleway.records import (
     FinishedSession,
@@ -77,23 +84,18 @@ class ReceiptIssuer:
         for warning in settings_warnings(self._records) if self._records else ():
             self._log.warning("receipts may be wrong: check the file in records", reason=warning)
 
-        credited: dict[str, int] = {}
-        try:
-            credited = await asyncio.to_thread(self._credited, [*self._kiosk.sales.latest_first()])
-        except TanglewayError as error:
-            self._warn_once(error)
-
+        due = DueDocuments(self._kiosk.journal, self._book)
         while True:
-            due = [
-                each
-                for each in self._kiosk.sales.latest_first()
-                if _has_cost(each)
-                and not each.is_inside
-                and credited.get(each.number) != each.refunded
-            ]
-            for sale in sorted(due, key=lambda each: each.ended_us or each.began_us):
-                if await self.documents_of(sale):
-                    credited[sale.number] = sale.refunded
+            try:
+                await due.compare_with_book()
+            except TanglewayError as error:
+                self._warn_once(error)
+            try:
+                for sale in due.sales():
+                    if await self.documents_of(sale):
+                        await due.remove(sale)
+            except TanglewayError as error:
+                self._warn_once(error)
             await self._kiosk.clock.sleep(ISSUE_INTERVAL_S)
 
     async def documents_of(self, sale: VisitorSale) -> list[SaleDocument]:
@@ -121,15 +123,10 @@ class ReceiptIssuer:
         files = [self._folder / f"{each}.json" for each in sessions]
         return files if all(file.exists() for file in files) else []
 
-    def _credited(self, sales: list[VisitorSale]) -> dict[str, int]:
-        """Return 0 for each sale with a receipt: those with a refund are checked at each start."""
-        issued = self._book.sales_by_session().keys()
-        return {each.number: 0 for each in sales if not issued.isdisjoint(_sessions_of(each))}
-
     def _read_or_issue(
         self, sale: VisitorSale, visit: list[VisitorSale], now: dt.datetime
     ) -> list[SaleDocument]:
-        unissued = [each for each in visit if _has_cost(each) and each.is_test == sale.is_test]
+        unissued = [each for each in visit if each.has_cost and each.is_test == sale.is_test]
         for stored in filter(None, [self._book.of_sale(each.number) for each in unissued]):
             sessions = set(stored[0].sessions)
             covered = [each for each in unissued if sessions.intersection(_sessions_of(each))]
@@ -137,9 +134,9 @@ class ReceiptIssuer:
                 return self._with_credit_note(stored, covered, now)
             unissued = [each for each in unissued if each not in covered]
 
-        is_over = all(each.stage is SaleStage.ENDED and not each.is_inside for each in visit)
+        is_over = all(each.stage is SaleStage.ENDED and not has_car_inside(each) for each in visit)
         has_proofs = all(self._proofs(_sessions_of(each)) for each in unissued)
-        if not (_has_cost(sale) and is_over and has_proofs):
+        if not (sale.has_cost and is_over and has_proofs):
             return []
         stored = self._book.issue(self._new_receipt(unissued, visit), refunded=0, at=now)
         return self._with_credit_note(stored, unissued, now)
@@ -171,7 +168,8 @@ class ReceiptIssuer:
         dated = content.ended
         if content.service is Service.PARK:
             place = LOST_TICKET if first.quote.has_no_ticket else first.place
-            content = _with_whole_stay(replace(content, place=place), visit)
+            stay = [each for each in visit if isinstance(each, ParkingSale)]
+            content = _with_whole_stay(replace(content, place=place), stay)
         elif content.service is Service.TOLL:
             content = replace(content, vehicle_class=first.quote.place)
 
@@ -197,8 +195,8 @@ class ReceiptIssuer:
         if session is None:
             raise SessionReceiptError("the proof of a paid sale has no bill")
 
-        # The proof lacks an advance that came back at once. A sale without a paid part,
-        # such as a stay, has only one bill.
+        # The proof lacks an advance that came back at once. A toll, a stay and a charge that was
+        # converted without parts have no paid part, but only one bill.
         part = sale.part(dialogue)
         kept = part.own_debt + sale.cost if part.paid is None else part.paid
         return replace(session, paid=min(session.paid, kept)), part.own_debt
@@ -209,27 +207,22 @@ class ReceiptIssuer:
             self._log.warning("cannot issue a receipt now", reason=str(error))
 
 
-def _with_whole_stay(receipt: SalesReceipt, visit: list[VisitorSale]) -> SalesReceipt:
+def _with_whole_stay(receipt: SalesReceipt, visit: list[ParkingSale]) -> SalesReceipt:
     """Return a receipt with the times of entry and exit, where its bills do not have them."""
     zone = receipt.ended.tzinfo
     started = receipt.started
     ended = receipt.ended
     entry = visit[0]
     last = visit[-1]
-    if not (_has_cost(entry) or entry.quote.stay):
+    if not (entry.has_cost or entry.quote.stay):
         started = min(started, moment(entry.began_us).astimezone(zone))
     if said_us := max(each.said_left_us * each.is_said_left for each in visit):
         ended = max(started, moment(said_us).astimezone(zone))
     elif last.may_owe and last.left_us:  # The car has left on a promise.
         ended = max(started, min(ended, moment(last.left_us).astimezone(zone)))
-    elif not _has_cost(last) and (last.left_us or last.exit_paid_us):  # Nothing more was due.
+    elif not last.has_cost and (last.left_us or last.exit_paid_us):  # Nothing more was due.
         ended = max(ended, moment(last.began_us).astimezone(zone))
     return replace(receipt, started=started, ended=ended)
-
-
-def _has_cost(sale: VisitorSale) -> bool:
-    """Return whether a sale needs a receipt, even if a limit has reduced it to nothing."""
-    return bool(sale.paid or sale.unpaid)
 
 
 def _sessions_of(sale: VisitorSale) -> tuple[str, ...]:

@@ -47,16 +47,12 @@ from tangleway.kiosk.members.on_account import FREE_PAYER, OnAccountPayments
 from tangleway.kiosk.members.own_outlets import OwnOutlets
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
-from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SaleStage, VisitorSale
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, ChargeSale, SaleStage, VisitorSale
 from tangleway.kiosk.settings import KioskSettings
-from tangleway.negotiation import Service
 from tangleway.records import RecordSettings
 from tangleway.runtime import Runtime, SystemClock
 from tangleway.runtime.accounts import zone_named
 from tangleway.settings import load
-
-SALES_SEARCHED_MAX = 1_000
-"""Maximum number of sales that a report looks at, the latest first."""
 
 # Maximum number of refused badges that are remembered, and of bad rows in a report.
 REFUSALS_KEPT = 50
@@ -266,15 +262,10 @@ class SiteStaffDesk:
         return Faults(self._payments.alerts, shortfalls_of(self._kiosk), members)
 
     def _purchases(self, request: AskForReport) -> Iterator[KioskPurchase]:
-        for sale in islice(self._kiosk.sales.latest_first(), SALES_SEARCHED_MAX):
-            is_recent = sale.ended_us >= request.since_us or self._kiosk.live(sale.number)
-            if is_recent and (sale.quote.seller, sale.quote.service) == (
-                request.seller,
-                Service.CHARGE,
-            ):
-                yield self._purchase(sale)
+        sales = self._kiosk.sales.recent_charges(request.seller, since_us=request.since_us)
+        return map(self._purchase, sales)
 
-    def _purchase(self, sale: VisitorSale) -> KioskPurchase:
+    def _purchase(self, sale: ChargeSale) -> KioskPurchase:
         live = self._kiosk.live(sale.number)
         is_running = live is not None and not sale.ended_us
         cause = sale.shown_reason or (live.obstacle if live else None) or ""
@@ -363,12 +354,10 @@ def shortfalls_of(kiosk: Kiosk, seller: str | None = None) -> dict[str, Problem]
     }
 
 
-def _sales_with_shortfall(kiosk: Kiosk, seller: str | None) -> Iterator[VisitorSale]:
+def _sales_with_shortfall(kiosk: Kiosk, seller: str | None) -> Iterator[ChargeSale]:
     since_us = kiosk.now_us() - SHORTFALL_SHOWN_US
-    for sale in islice(kiosk.sales.latest_first(), SALES_SEARCHED_MAX):
-        is_recent = seller in {None, sale.quote.seller} and sale.ended_us >= since_us
-        if is_recent and sale.rounded(sale.shortfall) and not sale.is_shortfall_dismissed:
-            yield sale
+    sales = kiosk.sales.shortfalls(since_us=since_us)
+    return (each for each in sales if seller in {None, each.quote.seller})
 
 
 def _payer_text(sale: VisitorSale) -> str:

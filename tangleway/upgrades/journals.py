@@ -5,6 +5,7 @@
 |      2 | A dialogue's `snapshot` may lack the chunks of its bill.                          |
 |      3 | It may be an archive. Releases up to 0.12.0 have changed notes without a number.  |
 |      4 | All notes have today's names and fields.                                          |
+|      5 | A kiosk's sales are in tables.                                                    |
 """
 
 import sqlite3
@@ -13,7 +14,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from tangleway.upgrades import agents, debts, kiosk_money, kiosk_sales
+from tangleway.upgrades import agents, debts, kiosk_money, kiosk_sales, kiosk_tables
 from tangleway.upgrades.stored_notes import StoredNotes
 
 
@@ -22,7 +23,7 @@ class _Step(NamedTuple):
 
     notes: tuple[Callable[[StoredNotes], None], ...]
     tables: tuple[Callable[[sqlite3.Connection], None], ...] = ()
-    """Readers do not see these changes, so they may concern only tables that nobody else reads."""
+    """Readers do not see these changes, unless they ask for them: see `show_sales_in_tables`."""
 
 
 _STEPS = {
@@ -46,6 +47,7 @@ _STEPS = {
         ),
         tables=(kiosk_money.order_bank_refunds,),
     ),
+    5: _Step(notes=(), tables=(kiosk_tables.move_sales,)),
 }
 """The step to each format. Formats 2 and 3 need none, because they have only allowed more."""
 

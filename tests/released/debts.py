@@ -40,6 +40,12 @@ class KilledError(Exception):
     """Ends a case at once; its argument is the town's saved state."""
 
 
+def tables_of(journal):
+    """Return the statements that recreate an agent's own tables, which only newer releases have."""
+    has_tables = hasattr(journal, "read_tables")
+    return journal.read_tables(lambda file: "\n".join(file.iterdump())) if has_tables else ""
+
+
 def kill(town):
     """End a case with the town's time, ledger and journals. Recovery needs no messages."""
     records = [(each.record.tobytes(), each.at_us) for each in town.ledger.records.values()]
@@ -47,6 +53,7 @@ def kill(town):
         name: {
             "boots": journal._boots,
             "notes": journal._notes,
+            "tables": tables_of(journal),
             "sessions": [
                 (
                     entry,

@@ -1,6 +1,7 @@
 """A town that resumes from the data of a release."""
 
 from base64 import b64decode
+from operator import methodcaller
 
 import msgspec
 
@@ -22,6 +23,7 @@ async def town_of(left: dict, town: Town, *, outage_s: float) -> Town:
         journal = town.journals[agent] = MemoryJournal()
         journal._boots = saved["boots"]
         await plant(journal, msgspec.convert(saved["notes"], dict[str, bytes]))
+        await journal.write_tables(methodcaller("executescript", saved.get("tables", "")))
         for entry, chunks, vouchers in msgspec.convert(saved["sessions"], list[Session]):
             await journal.save(entry, chunks=chunks, vouchers=vouchers)
 

@@ -63,6 +63,11 @@ async def notes_after_a_start(file):
         await journal.close()
 
 
+def notes_but_sales(reader):
+    """Return a reader's notes. It sees the sales in their tables only if it asks for that."""
+    return {name: it for name, it in reader.named_notes("").items() if "kiosk sale/" not in name}
+
+
 def execute(file, statement, *values):
     with closing(sqlite3.connect(file)) as database, database:
         return database.execute(statement, values).fetchone()
@@ -71,7 +76,7 @@ def execute(file, statement, *values):
 async def test_reader_sees_the_converted_notes_and_changes_nothing(file):
     before = file.read_bytes()
     with JournalReader(file) as reader:
-        seen = reader.named_notes("")
+        seen = notes_but_sales(reader)
 
     assert file.read_bytes() == before
     assert seen == await notes_after_a_start(file)
@@ -98,7 +103,7 @@ def convert_until_killed(file, steps):
 @pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 async def test_conversion_that_is_killed_at_random_points_loses_nothing(file):
     with JournalReader(file) as reader:
-        expected = reader.named_notes("")
+        expected = notes_but_sales(reader)
     before, chance, kills, steps = written(file), random.Random(228), 0, 0
 
     while convert_until_killed(file, steps := steps + chance.randint(1, 60)):

@@ -6,6 +6,7 @@ from tangleway.runtime.debts import DEBT_NOTE
 from tests.released.debts import MILL, drive, open_car_park, until
 from tests.released.releases import recorded
 from tests.released.stored_town import town_of
+from tests.support.kiosk.stored_sales import saved_sales
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import gate, open_shop
 from tests.support.town.till import VALUE, open_till, token_store
@@ -118,11 +119,11 @@ async def test_a_kiosk_pays_its_deferred_parking_fee(name: str, outage_s: float)
 async def test_refund_due_before_an_upgrade_reaches_the_visitors_card(name: str) -> None:
     town = await town_after(name)
     assert await has_notes(town, "kiosk", "kiosk refund due/")
-    (note,) = await town.journals["kiosk"].notes("kiosk sale/")
+    (saved,) = saved_sales(town.journals["kiosk"])
     async with town.playing(limit_s=100_000), town_kiosk(town, "square") as at:
         while await has_notes(town, "kiosk", "kiosk refund due/"):
             await town.clock.sleep(1)
-        sale = await at.kiosk.sale(note.removeprefix("kiosk sale/"))
+        sale = await at.kiosk.sale(saved.number)
         assert sale.refunded == sale.paid > 0
         assert await at.cards.balance(sale.payer) == GRANT
         await until(town, lambda: town.balance("kiosk") == GRANT)

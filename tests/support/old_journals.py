@@ -1,5 +1,6 @@
 """Converts a journal in memory as a start converts one in a file."""
 
+import json
 import sqlite3
 from contextlib import closing
 from unittest import mock
@@ -9,7 +10,7 @@ from tangleway.upgrades.journals import convert_journal
 
 TABLES = """
     CREATE TABLE note (name PRIMARY KEY, value);
-    CREATE TABLE dialogue (dialogue, snapshot);
+    CREATE TABLE dialogue (dialogue, transactions, snapshot);
     CREATE TABLE chunk (dialogue, "index", readings);
     PRAGMA user_version = 3;
 """
@@ -23,13 +24,19 @@ async def plant(journal, notes):
 
 async def convert(journal, *, now_us=1):
     before = await journal.notes("")
-    dialogues = [(each.dialogue, each.snapshot) for each in await journal.sessions()]
+    dialogues = [
+        (each.dialogue, json.dumps(each.transactions), each.snapshot)
+        for each in await journal.sessions()
+    ]
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as file:
         file.executescript(TABLES)
         file.executemany("INSERT INTO note VALUES (?, ?)", before.items())
-        file.executemany("INSERT INTO dialogue VALUES (?, ?)", dialogues)
+        file.executemany("INSERT INTO dialogue VALUES (?, ?, ?)", dialogues)
         convert_journal(file, now_us=now_us)
         await plant(journal, dict.fromkeys(before) | dict(file.execute("SELECT * FROM note")))
+        if file.execute("PRAGMA table_info(kiosk_sale)").fetchall():  # There were sales in notes.
+            file.executescript("DROP TABLE note; DROP TABLE dialogue; DROP TABLE chunk")
+            journal.read_tables(file.backup)
     return journal
 
 

@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from tangleway.kiosk.desk import BlockCard, CloseCard, JoinCards, PayOutCard
@@ -30,6 +31,7 @@ from tests.support.kiosk.page_judge import (
     cents_in,
     false_claims,
 )
+from tests.support.kiosk.stored_sales import saved_sales
 from tests.support.kiosk.visited_town import OUTLETS, TOLLS, VisitedTown, visited_town
 from tests.support.shares import slow_after
 
@@ -61,7 +63,8 @@ class Day:
         """What each card's owner has agreed to move to another card. [cents]"""
 
     async def books(self) -> Books:
-        return Books(await self.town.town.journals["kiosk"].notes("kiosk "))
+        journal = self.town.town.journals["kiosk"]
+        return Books(await journal.notes("kiosk "), msgspec.to_builtins(saved_sales(journal)))
 
     def promise(self, number: str, cents: int) -> None:
         self.at_most[number] = min(cents, self.at_most.get(number, cents))

@@ -40,7 +40,8 @@ from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import PaymentServiceUnavailableError, ReservationDeclinedError
 from tangleway.kiosk.payments import TakenPayment
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.sales.saved_sales import SaleStage, load_sale, store_sale
+from tangleway.kiosk.sales.sale_store import load_sale, store_sale
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.negotiation import Service
 from tangleway.runtime import JournalNotes, Runtime
 from tangleway.runtime.accounts import TEST_CARD
@@ -299,7 +300,7 @@ class BankPayments:
             now_us = self._clock.now_us()
 
             closed = replace(payment, earlier=tuple(parts[1:]), closed_us=now_us, refusal=refusal)
-            if (sold := await load_sale(self._journal, sale)) is not None:
+            if (sold := load_sale(self._journal, sale)) is not None:
                 closed = replace(closed, cost=sold.cost, dialogues=sold.billed or sold.dialogues)
                 # A stay has ended before the provider answered: correct what it says was paid.
                 if sold.stage is SaleStage.ENDED and sold.paid != taken:

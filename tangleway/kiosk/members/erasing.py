@@ -2,14 +2,22 @@
 
 from pathlib import Path
 
-import msgspec
-from sqlalchemy import Connection, inspect, select
+from sqlalchemy import Connection, bindparam, inspect, select
 
 from ledger_core import InputError, RefusedError
 from tangleway.kiosk.members.charge_table import CHARGES
 from tangleway.kiosk.members.member_file import name_key, names_and_badges
-from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SALE_NOTE
+from tangleway.kiosk.sales.sale_store import Statement
+from tangleway.kiosk.sales.sale_tables import SALES
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER
 from tangleway.runtime import SqlJournal
+
+_RENAME_PAYER = Statement(
+    SALES.update()
+    .where(SALES.c.payer == bindparam("old"))
+    .values(payer=bindparam("new"))
+    .returning(SALES.c.number)
+)
 
 
 def refuse_if_listed(name: str, members: Path) -> None:
@@ -39,11 +47,5 @@ async def rename_member(journal: SqlJournal, name: str, *, to: str) -> int:
 
     if (rows := await journal.transact(rename)) < 0:
         raise RefusedError(f"{name} has an open sale: run the site until that has ended")
-    old, new = (msgspec.json.encode(MEMBER_PAYER + each) for each in (name, to))
-    sales = {
-        SALE_NOTE + key.removeprefix(SALE_NOTE): value
-        for key, value in (await journal.notes(SALE_NOTE)).items()
-    }
-    changed = {key: value.replace(old, new) for key, value in sales.items() if old in value}
-    await journal.note_all(changed)
-    return rows + len(changed)
+    payers = {"old": MEMBER_PAYER + name, "new": MEMBER_PAYER + to}
+    return rows + len(await journal.write_tables(lambda file: _RENAME_PAYER.run(file, **payers)))

@@ -21,7 +21,8 @@ from tangleway.kiosk.payments import ChargeRequest, ReportingPayments, TakenPaym
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.queries import SaleQueries
 from tangleway.kiosk.sales.running import LiveSale
-from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, VisitorSale, load_sale
+from tangleway.kiosk.sales.sale_store import load_sale
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, VisitorSale
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import Runtime
 from tangleway.runtime.accounts import zone_named
@@ -216,7 +217,7 @@ class OnAccountPayments:
 
     async def _close(self, sale: str, *, cost: int) -> bool:
         """Record the cost of a sale; return False if it is another service's."""
-        sold = await load_sale(self._journal, sale)
+        sold = load_sale(self._journal, sale)
         if sold is None or not sold.payer.startswith((MEMBER_PAYER, FREE_PAYER)):
             return False
         async with self._reserving:
@@ -237,7 +238,7 @@ class OnAccountPayments:
         return chunks[-1].end.at_us if chunks else 0
 
     async def _charge(self, sale: str) -> MemberCharge | None:
-        sold = await load_sale(self._journal, sale)
+        sold = load_sale(self._journal, sale)
         is_members = sold is not None and sold.payer.startswith(MEMBER_PAYER)
         return await self._charges.get(sale) if is_members else None
 

@@ -6,7 +6,8 @@ to buy, and calls `accept` and `follow` for each.
 
 import asyncio
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
+from functools import partial
 
 import msgspec
 
@@ -32,9 +33,11 @@ from tangleway.kiosk.sales.queries import SaleQueries
 from tangleway.kiosk.sales.refunds import SellerRefunds
 from tangleway.kiosk.sales.reserved_money import Reservations
 from tangleway.kiosk.sales.running import SILENT_US, LiveSale, save_changes
+from tangleway.kiosk.sales.sale_store import write_sale
 from tangleway.kiosk.sales.saved_sales import (
     PLUG_SLACK_US,
-    SALE_NOTE,
+    ChargeSale,
+    ParkingSale,
     SalePart,
     SaleStage,
     VisitorSale,
@@ -42,6 +45,7 @@ from tangleway.kiosk.sales.saved_sales import (
 from tangleway.kiosk.sales.stay_accounts import StayAccounts
 from tangleway.negotiation import METER_EVERY_S, Service
 from tangleway.runtime import BuyerSession, end_tasks
+from tangleway.runtime.journal.note_kinds import NoteName
 
 OUTAGE_US = 3 * METER_EVERY_S * US_PER_S // 2
 """A longer pause between two messages of a seller is an outage. [µs]"""
@@ -253,8 +257,11 @@ class VisitorPurchases:
             place=place,
             old_debt=own_debt,
             parts=parts | {dialogue: part},
-            plugged_us=offer.plugged_us or 0,
         )
+        if isinstance(live.sale, ChargeSale):
+            live.sale = msgspec.structs.replace(live.sale, plugged_us=offer.plugged_us or 0)
+        elif isinstance(live.sale, ParkingSale):
+            live.sale = msgspec.structs.replace(live.sale, account=self._accounts.number_of(buyer))
         return await buyer.buy(offer, visit=live.purchases)
 
     async def follow(self, live: LiveSale, purchase: RunningPurchase) -> None:
@@ -309,9 +316,11 @@ class VisitorPurchases:
                 parts = live.sale.parts_with(dialogue, paid=paid)
                 live.sale = msgspec.structs.replace(live.sale, parts=parts)
 
-                notes = {SALE_NOTE + live.sale.number: msgspec.json.encode(live.sale)}
                 change = runtime.debts.save if debt.amount > 0 else runtime.debts.close
-                await change(debt, write=runtime.debts.together_with(notes))
+                await change(debt, write=partial(self._save_with_notes, live))
+
+    async def _save_with_notes(self, live: LiveSale, notes: Mapping[NoteName, bytes | None]) -> None:
+        await self._journal.write_tables(partial(write_sale, sale=live.sale), notes)
 
     async def _stop_when_wanted(self, live: LiveSale, purchase: RunningPurchase) -> None:
         await live.is_stopped.wait()

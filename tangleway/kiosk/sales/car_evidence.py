@@ -17,12 +17,12 @@ SAVE_INTERVAL_US = 60 * US_PER_S
 
 async def record_try(journal: Journal, live: LiveSale, *, at_us: int) -> None:
     """Record that somebody other than a charge's payer has tried its outlet."""
-    evidence = live.sale.evidence
-    if not _is_running_charge(live) or at_us <= evidence.tried_us:
+    if not _is_running_charge(live) or at_us <= live.charge.evidence.tried_us:
         return
+    evidence = live.charge.evidence
     if (gap := live.gap) is not None and not gap.is_proved and gap.covers(evidence.tried_us):
         return  # This one may be too late, and the site may not have got the earlier one yet.
-    live.sale = replace(live.sale, evidence=replace(evidence, tried_us=at_us))
+    live.sale = replace(live.charge, evidence=replace(evidence, tried_us=at_us))
     if at_us // SAVE_INTERVAL_US > evidence.tried_us // SAVE_INTERVAL_US:
         await save_changes(journal, live)
 
@@ -35,7 +35,7 @@ async def record_proof(journal: Journal, live: LiveSale, *, at_us: int) -> None:
     if not _is_running_charge(live):
         return
     if (gap := live.gap) is None or not gap.is_doubtful or gap.covers(at_us):
-        evidence = replace(live.sale.evidence, proved_us=at_us)
+        evidence = replace(live.charge.evidence, proved_us=at_us)
         await save_changes(journal, live, evidence=evidence)
 
 

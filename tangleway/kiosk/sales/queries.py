@@ -1,31 +1,48 @@
 """Questions to the kiosk's sales: who uses an outlet, which cars are parked, what ids spend.
 
-Each answer is computed from the sales, so nothing is saved beside them, and a restart changes none.
+Each answer is computed from the sales, so a restart changes none. Open sales and cars inside are in
+memory; the others are found with an index, so that no answer gets slower with their number.
 The kiosk pays for all visitors from one account, so a site cannot answer these questions.
 
 An *id* names an RFID card or a car that is linked to a prepaid card.
 """
 
 import datetime as dt
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import NamedTuple
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import NamedTuple, TypeVar
 
+import msgspec
 from msgspec.structs import replace
+from sqlalchemy import ColumnElement, bindparam, func, or_, select
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.basics.limits import KIOSK_SHARED_FOR_EXITS, KIOSK_UNPAID_OUTLET_S
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.sales.running import LiveSale
+from tangleway.kiosk.sales.sale_store import IS_ENDED, SaleQuery, among
+from tangleway.kiosk.sales.sale_tables import (
+    CHARGES,
+    HAS_ID,
+    HAS_SHORTFALL,
+    PARTS,
+    SALES,
+    WAS_UNUSED,
+)
 from tangleway.kiosk.sales.saved_sales import (
     CABLE_US,
     MEMBER_PAYER,
     OWN_OUTLET_ID,
     PLUG_SLACK_US,
+    ChargeSale,
+    ParkingSale,
     SaleStage,
     VisitorSale,
+    has_car_inside,
+    id_hash_of,
+    stay_after,
 )
 from tangleway.negotiation import Service
-from tangleway.runtime import Clock
+from tangleway.runtime import Runtime
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
 """How long visitors can keep an outlet without charging. After that, it is only bought for a car
@@ -33,6 +50,64 @@ that is already plugged in. This is less than a site waits for a cable. [simulat
 
 PLUG_IN_FIRST_US = 10 * S_PER_MINUTE * US_PER_S
 """How long such a purchase counts. [simulated µs]"""
+
+RECENT_CHARGES_MAX = 1_000
+"""Maximum number of ended charges that `recent_charges` returns."""
+
+_SaleT = TypeVar("_SaleT", bound=VisitorSale)
+
+
+def _is_listed(column: ColumnElement[str], parameter: str) -> ColumnElement[bool]:
+    """Return the condition that a column has one of the values in a JSON list."""
+    return column.in_(select(func.json_each(bindparam(parameter)).table_valued("value")))
+
+
+_IS_OWN = or_(_is_listed(SALES.c.payer, "payers"), _is_listed(SALES.c.number, "numbers"))
+_OWN_VISITS = select(SALES.c.visit).where(_IS_OWN).correlate(None)
+_OF_OWN_VISITS = SaleQuery(
+    VisitorSale, IS_ENDED, or_(SALES.c.visit.in_(_OWN_VISITS), _is_listed(SALES.c.visit, "visits"))
+)
+_OF_VISIT = SaleQuery(ParkingSale, IS_ENDED, SALES.c.visit == bindparam("visit"))
+
+_IS_PAYERS = SALES.c.payer == bindparam("payer")
+_PARKING_OF = SaleQuery(ParkingSale, IS_ENDED, _IS_PAYERS, SALES.c.service == Service.PARK)
+_WITH_GAP = SaleQuery(
+    ChargeSale,
+    IS_ENDED,
+    _IS_PAYERS,
+    func.json_extract(CHARGES.c.gap, "$.until_us") >= bindparam("since_us"),
+)
+_OF_ID = SaleQuery(
+    ChargeSale, IS_ENDED, among(CHARGES, HAS_ID, CHARGES.c.id_hash == bindparam("id_hash"))
+)
+
+_IS_HERE = CHARGES.c.outlet == bindparam("outlet")
+_FOR_CABLE = SaleQuery(
+    ChargeSale, IS_ENDED, among(CHARGES, _IS_HERE, CHARGES.c.cable_us >= bindparam("since_us"))
+)
+_HAS_CHARGED = CHARGES.c.charged_until_us.between(1, bindparam("now_us"))
+_LAST_ENERGY = select(func.max(CHARGES.c.charged_until_us)).where(_IS_HERE, _HAS_CHARGED)
+_LAST_CHARGE = SaleQuery(
+    ChargeSale,
+    among(
+        CHARGES,
+        _IS_HERE,
+        CHARGES.c.charged_until_us == _LAST_ENERGY.correlate(None).scalar_subquery(),
+    ),
+)
+_WITH_UNUSED = SaleQuery(
+    ChargeSale, IS_ENDED, among(PARTS, WAS_UNUSED, PARTS.c.ended_us > bindparam("since_us"))
+)
+
+_IS_RECENT = SALES.c.ended_us >= bindparam("since_us")
+_RECENT_NUMBERS = (
+    select(SALES.c.number)
+    .where(SALES.c.seller == bindparam("seller"), SALES.c.service == Service.CHARGE, _IS_RECENT)
+    .order_by(SALES.c.ended_us.desc())
+    .limit(RECENT_CHARGES_MAX)
+)
+_RECENT = SaleQuery(ChargeSale, IS_ENDED, SALES.c.number.in_(_RECENT_NUMBERS.correlate(None)))
+_WITH_SHORTFALL = SaleQuery(ChargeSale, IS_ENDED, _IS_RECENT, among(CHARGES, HAS_SHORTFALL))
 
 
 class ListedPurchase(NamedTuple):
@@ -70,30 +145,34 @@ class SaleQueries:
 
     Args:
         live: The sales that have not ended, by number.
-        ended: The others, by number, the oldest first.
-        clock: Real time.
+        inside: The ended sales whose cars are inside, by number, the oldest first.
+        runtime: The kiosk's journal and clock.
         up_to: The highest price of a purchase. [base units]
     """
 
     def __init__(
         self,
         live: Mapping[str, LiveSale],
-        ended: Mapping[str, VisitorSale],
-        clock: Clock,
+        inside: Mapping[str, ParkingSale],
+        runtime: Runtime,
         *,
         up_to: int,
     ) -> None:
         self._live = live
-        self._ended = ended
-        self._clock = clock
+        self._inside = inside
+        self._journal = runtime.journal
+        self._clock = runtime.clock
         self._shared_for_exits = KIOSK_SHARED_FOR_EXITS.most * up_to
 
-    def latest_first(self) -> Iterator[VisitorSale]:
-        """Yield all sales; those that have not ended come first."""
-        yield from [
-            live.sale for live in self._live.values() if live.sale.number not in self._ended
-        ]
-        yield from reversed(list(self._ended.values()))
+    def _find(self, query: SaleQuery[_SaleT], **values: object) -> list[_SaleT]:
+        """Return ALL open sales of a query's type, and then its ended ones, the latest first."""
+        running = {
+            number: live.sale
+            for number, live in self._live.items()
+            if isinstance(live.sale, query.kind) and live.sale.stage is not SaleStage.ENDED
+        }
+        stored = query.read(self._journal, **values)
+        return [*running.values(), *(each for each in stored if each.number not in running)]
 
     def purchases(
         self, payers: Collection[str], *, numbers: Collection[str] = ()
@@ -104,17 +183,25 @@ class SaleQueries:
         """
         if not (payers or numbers):
             return []
-        own = {
-            sale.number: sale
-            for sale in self.latest_first()
-            if sale.payer in payers or sale.number in numbers
-        }
+        # A sale that is not saved yet may pay for the way out of a stay that is.
+        running = [
+            it.sale
+            for it in self._live.values()
+            if it.sale.payer in payers or it.sale.number in numbers
+        ]
+        sales = self._find(
+            _OF_OWN_VISITS,
+            payers=_json_list(payers),
+            numbers=_json_list(numbers),
+            visits=_json_list(each.visit for each in running),
+        )
+        own = {it.number: it for it in sales if it.payer in payers or it.number in numbers}
         visits: dict[str, list[VisitorSale]] = {
             sale.visit: []
             for sale in own.values()
-            if sale.paid or _is_open(sale) or (sale.time_s and sale.quote.service is Service.PARK)
+            if sale.paid or _is_open(sale) or (isinstance(sale, ParkingSale) and sale.time_s)
         }
-        for sale in self.latest_first():
+        for sale in sales:
             if sale.visit in visits:
                 visits[sale.visit].append(sale)
         found = (_purchase(parts, own) for parts in visits.values())
@@ -123,7 +210,8 @@ class SaleQueries:
 
     def of_visit(self, sale: VisitorSale) -> list[VisitorSale]:
         """Return a sale together with the others of its stay, the oldest first."""
-        others = self.latest_first() if sale.quote.service is Service.PARK else ()
+        is_stay = isinstance(sale, ParkingSale)
+        others = self._find(_OF_VISIT, visit=sale.visit) if is_stay else ()
         same = [each for each in others if each.visit == sale.visit and each.number != sale.number]
         return sorted([*same, sale], key=lambda each: each.began_us)
 
@@ -131,6 +219,25 @@ class SaleQueries:
         """Return the other ended sales that have paid for a sale's stay, the oldest first."""
         others = (each for each in self.of_visit(sale) if each.number != sale.number)
         return [each for each in others if each.paid and each.stage is SaleStage.ENDED]
+
+    def parking_of(self, payer: str) -> list[ParkingSale]:
+        """Return a payer's parking sales: the open ones, and then the others, the latest first."""
+        return [each for each in self._find(_PARKING_OF, payer=payer) if each.payer == payer]
+
+    def recent_charges(self, seller: str, *, since_us: int) -> list[ChargeSale]:
+        """Return a site's open charges, and then those that have ended since a time."""
+        found = self._find(_RECENT, seller=seller, since_us=since_us)
+        return [each for each in found if each.quote.seller == seller]
+
+    def shortfalls(self, *, since_us: int) -> list[ChargeSale]:
+        """Return the charges since a time whose shortfall staff have not dismissed."""
+        return [
+            each
+            for each in self._find(_WITH_SHORTFALL, since_us=since_us)
+            if each.ended_us >= since_us
+            and each.rounded(each.shortfall)
+            and not each.is_shortfall_dismissed
+        ]
 
     def reserved_by(self, payer: str) -> int:
         """Return the money that a payer's running sales have reserved. [base units]"""
@@ -163,20 +270,22 @@ class SaleQueries:
             and not live.is_stuck(self._clock.now_us())  # The seller knows if the place is free.
         ]
 
-    def for_cable(self, seller: str, place: str, *, since_us: int) -> list[VisitorSale]:
+    def for_cable(self, seller: str, place: str, *, since_us: int) -> list[ChargeSale]:
         """Return all sales for the cable that has been in an outlet since a time."""
+        since_us = max(0, since_us - PLUG_SLACK_US)
         return [
             sale
-            for sale in self.latest_first()
-            if max(sale.began_us, sale.plugged_us) >= since_us - PLUG_SLACK_US
+            for sale in self._find(_FOR_CABLE, outlet=f"{seller}/{place}", since_us=since_us)
+            if sale.cable_us >= since_us
             and (sale.quote.seller, sale.quote.place) == (seller, place)
         ]
 
     def has_ended_marked(self, payer: str, seller: str, place: str, *, since_us: int) -> bool:
         """Return whether a payer's sale went on after a gap that ended when a cable was found."""
+        since_us = max(0, since_us - PLUG_SLACK_US)
         return any(
-            sale.gap is not None and sale.gap.until_us >= since_us - PLUG_SLACK_US
-            for sale in self.latest_first()
+            sale.gap is not None and sale.gap.until_us >= since_us
+            for sale in self._find(_WITH_GAP, payer=payer, since_us=since_us)
             if (sale.payer, sale.quote.seller, sale.quote.place) == (payer, seller, place)
         )
 
@@ -190,7 +299,7 @@ class SaleQueries:
         That is the outlet's user, or a sale for the same cable that waits for its rest. Otherwise a
         stranger's waiting purchase could get between the two parts of an interrupted charge.
         """
-        sale = live.sale
+        sale = live.charge
         others = [
             each for each in self.sales_at(sale.quote.seller, sale.quote.place) if each is not live
         ]
@@ -198,7 +307,9 @@ class SaleQueries:
         interrupted = [
             each
             for each in others
-            if each.sale.charged_until_us > sale.cable_from_us and not each.is_ending
+            if isinstance(each.sale, ChargeSale)
+            and each.sale.charged_until_us > sale.cable_from_us
+            and not each.is_ending
         ]
         return next(iter(users if sale.charged_until_us else users + interrupted), None)
 
@@ -213,7 +324,7 @@ class SaleQueries:
         since_us = max(since_us, last.charged_until_us if last else 0)
         unused_us = sum(
             part.unused_us
-            for sale in self.latest_first()
+            for sale in self._find(_WITH_UNUSED, since_us=since_us)
             if sale.quote.seller == quote.seller
             for part in sale.parts.values()
             if part.place == quote.place and since_us < part.ended_us <= self._clock.now_us()
@@ -237,12 +348,12 @@ class SaleQueries:
         came_during_sale = last.began_us + PLUG_SLACK_US < since_us < last.charged_until_us
         return came_during_sale and last.payer != payer
 
-    def _last_charge(self, quote: ShownPrice) -> VisitorSale | None:
+    def _last_charge(self, quote: ShownPrice) -> ChargeSale | None:
         """Return the latest sale at an outlet that has charged a car."""
         now_us = self._clock.now_us()
         charges = (
             sale
-            for sale in self.latest_first()
+            for sale in self._find(_LAST_CHARGE, outlet=quote.outlet, now_us=now_us)
             if (sale.quote.place, sale.quote.seller) == (quote.place, quote.seller)
             and 0 < sale.charged_until_us <= now_us  # Otherwise the machine's clock was wrong.
         )
@@ -250,20 +361,21 @@ class SaleQueries:
 
     # Cars that are inside a car park after their sales.
 
-    def inside(self) -> list[VisitorSale]:
+    def inside(self) -> list[ParkingSale]:
         """Return the sales whose cars still have to pay their way out, the latest first."""
-        ended = [sale for sale in self._ended.values() if sale.is_inside]
-        return [*ended, *filter(None, map(self.unsettled, self._live.values()))][::-1]
+        return [*self._inside.values(), *filter(None, map(self.unsettled, self._live.values()))][
+            ::-1
+        ]
 
-    def unsettled(self, live: LiveSale) -> VisitorSale | None:
+    def unsettled(self, live: LiveSale) -> ParkingSale | None:
         """Return a parking sale as one whose car is inside, if only its payment is long overdue.
 
         The way out does not wait for the ledger: the car may have missed its time at the exit.
         Return None for other sales, and once the car has left or a later sale pays for it.
         """
-        sale = live.sale
         if not (live.is_stuck(self._clock.now_us()) and live.may_need_exit):
             return None
+        sale = live.parking
         of_stay = [each for each in self._live.values() if each.sale.visit == sale.visit]
         if of_stay[-1] is not live:
             return None
@@ -277,6 +389,7 @@ class SaleQueries:
             if (each.sale.payer, each.sale.quote.stay) == (payer, stay)
             and each.is_stuck(self._clock.now_us())
             and each.is_paying
+            and isinstance(each.sale, ParkingSale)
             and not each.sale.is_taken_over
         )
         return next(stuck, None)
@@ -291,12 +404,15 @@ class SaleQueries:
         return [
             live
             for live in self._live.values()
-            if live.sale.quote.stay == stay and live.sale.holds_promise
+            if isinstance(live.sale, ParkingSale)
+            and live.sale.quote.stay == stay
+            and live.sale.holds_promise
         ]
 
     def is_inside(self, sale: VisitorSale) -> bool:
         """Return whether the car of an ended sale still has to pay for its way out."""
-        return bool(sale.stay) and any(each.stay == sale.stay for each in self.inside())
+        stay = stay_after(sale)
+        return bool(stay) and any(each.stay == stay for each in self.inside())
 
     def kept_for_exits(self) -> int:
         """Return the money that the kiosk's account keeps for cars inside. [base units]
@@ -316,7 +432,7 @@ class SaleQueries:
         return [
             live
             for live in self._live.values()
-            if live.sale.id_hash == id_hash and not live.is_stuck(now_us)
+            if id_hash_of(live.sale) == id_hash and not live.is_stuck(now_us)
         ]
 
     def at_own_outlets(self, payers: Collection[str]) -> list[LiveSale]:
@@ -324,15 +440,19 @@ class SaleQueries:
         return [
             live
             for live in self._live.values()
-            if live.sale.id_hash.startswith(OWN_OUTLET_ID) and live.sale.payer in payers
+            if id_hash_of(live.sale).startswith(OWN_OUTLET_ID) and live.sale.payer in payers
         ]
+
+    def charges_of(self, id_hash: str) -> list[ChargeSale]:
+        """Return the charges that an id has begun, as far as sales are kept."""
+        return [each for each in self._find(_OF_ID, id_hash=id_hash) if each.id_hash == id_hash]
 
     def spending_of(self, id_hash: str, payer: str) -> list[Spending]:
         """Return what an id has spent from a prepaid card, as far as sales are kept."""
         return [
             Spending(sale.number, sale.began_us, self._cost_max(sale), sale.quote.zone)
-            for sale in self.latest_first()
-            if (sale.id_hash, sale.payer) == (id_hash, payer)
+            for sale in self.charges_of(id_hash)
+            if sale.payer == payer
         ]
 
     def _cost_max(self, sale: VisitorSale) -> int:
@@ -347,8 +467,12 @@ class SaleQueries:
         return sale.quote.at_most
 
 
+def _json_list(values: Iterable[str]) -> str:
+    return msgspec.json.encode(list(values)).decode()
+
+
 def _is_open(sale: VisitorSale) -> bool:
-    return sale.is_inside or sale.stage is not SaleStage.ENDED
+    return has_car_inside(sale) or sale.stage is not SaleStage.ENDED
 
 
 def _purchase(parts: list[VisitorSale], own: Collection[str]) -> ListedPurchase:
@@ -367,12 +491,12 @@ def _purchase(parts: list[VisitorSale], own: Collection[str]) -> ListedPurchase:
     )
 
 
-def _sum_by_stay(sales: Iterable[VisitorSale], amount_of: Callable[[VisitorSale], int]) -> int:
+def _sum_by_stay(sales: Iterable[ParkingSale], amount_of: Callable[[ParkingSale], int]) -> int:
     """Add up the highest amount among the sales of each stay. [base units]"""
     return sum({sale.stay: amount_of(sale) for sale in sorted(sales, key=amount_of)}.values())
 
 
-def _stake_in(sale: VisitorSale) -> int:
+def _stake_in(sale: ParkingSale) -> int:
     """Return what a payer has paid, or the booked price if a failure has cut the sale short."""
     is_cut_short = sale.is_ended_by_restart or sale.stage is not SaleStage.ENDED
     return sale.quote.at_most if is_cut_short else sale.paid

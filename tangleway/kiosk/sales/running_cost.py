@@ -28,6 +28,6 @@ def _agreement_cost(live: LiveSale, agreement: DialogueState, *, speed: float) -
         cost = cost_if_stopped(agreement, running.shown_bill)
     else:
         cost = cost_if_stopped(agreement, agreement.bill)
-    if stopped_us := live.sale.stopped_us:
+    if stopped_us := live.stopped_us:
         cost -= cost_after_stop(agreement, stopped_us=stopped_us, speed=speed)
     return max(0, cost)

@@ -5,15 +5,20 @@ its money from the kiosk's account when an offer is accepted, and returns the re
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+import sqlite3
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
+
+from sqlalchemy import bindparam, select
 
 from ledger_core import TanglewayError, UnavailableError
 from tangleway.buying import CardBuyer, PricedOffer, TripAccounts
 from tangleway.kiosk.errors import KioskEmptyError
 from tangleway.kiosk.offers.seller_offers import OFFERS_MAX
 from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.sales.sale_store import IS_ENDED, Statement
+from tangleway.kiosk.sales.sale_tables import PARKINGS, PAYMENTS, SALES
 from tangleway.runtime import LedgerPort, Wallet
 from tangleway.runtime.tasks import keep_running
 
@@ -30,6 +35,21 @@ CLEAR_S = 300.0
 """Longest interval between two attempts to take back the money that ended stays have left. [real
 s]"""
 
+_KEPT_NUMBERS = Statement(
+    select(PARKINGS.c.account).where(PARKINGS.c.account > 0).distinct().order_by(PARKINGS.c.account)
+)
+
+_UNNUMBERED = Statement(
+    select(PARKINGS.c.sale, PAYMENTS.c.account)
+    .join(SALES, SALES.c.number == PARKINGS.c.sale)
+    .outerjoin(PAYMENTS, PAYMENTS.c.sale == PARKINGS.c.sale)
+    .where(PARKINGS.c.account.is_(None), IS_ENDED)
+)
+
+_SAVE_NUMBER = Statement(
+    PARKINGS.update().where(PARKINGS.c.sale == bindparam("of")).values(account=bindparam("number"))
+)
+
 
 class StayAccounts:
     """The accounts of all stays of a kiosk.
@@ -42,6 +62,8 @@ class StayAccounts:
         self._buyer = buyer
         self._accounts = TripAccounts(buyer.runtime)
         self._has_money_to_collect = asyncio.Event()
+        self._proved: set[int] = set()
+        """The ids of the connections for which `prove_kept` has done its work."""
 
     async def load(self) -> Mapping[bytes, Wallet]:
         """Return the accounts that earlier stays have used, by public key."""
@@ -134,9 +156,35 @@ class StayAccounts:
         wallet = await self._accounts.wallet_of(account)
         return self._buyer if wallet is None else self._buyer.paying_from(wallet)
 
-    async def prove_all(self, ledger: LedgerPort) -> None:
-        """Let a connection to a private ledger read the accounts of all stays."""
-        await self._accounts.prove_all(ledger)
+    def number_of(self, buyer: CardBuyer) -> int:
+        """Return the number of the account of a running purchase; 0 for the kiosk's own."""
+        return self._accounts.tracked_number(buyer.runtime.wallet.public_key)
+
+    async def prove_kept(self, ledger: LedgerPort) -> None:
+        """Let a connection to a private ledger read the accounts of all sales that are kept.
+
+        Later accounts are proved when they are used.
+        """
+        if id(ledger) not in self._proved:
+            await self._accounts.prove(ledger, await self._kept_numbers())
+            self._proved.add(id(ledger))
+
+    async def _kept_numbers(self) -> Sequence[int]:
+        """Return the numbers of those accounts. Find and save those of converted sales first."""
+        journal = self._buyer.runtime.journal
+        used = await self._accounts.used_numbers()
+        keys: dict[str, bytes | None] = dict(_UNNUMBERED.read(journal))
+        if known := {sale: key for sale, key in keys.items() if key is not None}:
+            numbers = await self._accounts.numbers_of(set(known.values()), before=used.stop)
+
+            def save(file: sqlite3.Connection) -> None:
+                for sale, key in known.items():
+                    _SAVE_NUMBER.run(file, of=sale, number=numbers.get(key, 0))
+
+            await journal.write_tables(save)
+        if len(known) < len(keys):  # A dialogue was deleted before the conversion: any may be its.
+            return used
+        return [number for (number,) in _KEPT_NUMBERS.read(journal)]
 
     def collect_soon(self) -> None:
         """Let `collect_leftovers` look for money that ended stays have left."""

@@ -160,15 +160,14 @@ class BankPages:
         if len(digits) != DIGITS or not digits.isdecimal():
             return None
         since_us = self._kiosk.now_us() - DIGITS_KEPT_US
-        sales = {
-            sale.number: sale
-            for sale in self._kiosk.sales.latest_first()
-            if sale.is_by_bank and (sale.stage is not SaleStage.ENDED or sale.ended_us > since_us)
-        }
-        for number in wrong.keys() - sales.keys():
-            del wrong[number]
+        for number in list(wrong):
+            if not _is_found_by_digits(await self._kiosk.sale(number), since_us):
+                wrong.pop(number, None)
 
-        here = [each for each in sales.values() if each.outlet == f"{seller}/{outlet}"]
+        recent = self._kiosk.sales.recent_charges(seller, since_us=since_us)
+        here = [
+            it for it in recent if it.quote.place == outlet and _is_found_by_digits(it, since_us)
+        ]
         for sale in here:
             payment = await self._sales.payment(sale.number, is_awaited=False)
             card = sale.bank_card if payment is None else payment.card
@@ -275,3 +274,10 @@ def _price_address(quote: ShownPrice) -> str:
     """Return the address of the page on which the visitor has seen the price."""
     parts = [quote.seller] if quote.stay or not quote.place else [quote.seller, quote.place]
     return "/".join(["/at", *(url_quote(each, safe="") for each in parts)])
+
+
+def _is_found_by_digits(sale: VisitorSale | None, since_us: int) -> bool:
+    """Return whether a bank card pays for a sale that is open, or has ended after a time."""
+    if sale is None or not sale.is_by_bank:
+        return False
+    return sale.stage is not SaleStage.ENDED or sale.ended_us > since_us

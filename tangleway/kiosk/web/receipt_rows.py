@@ -10,7 +10,7 @@ from typing import NamedTuple, assert_never
 from markupsafe import Markup
 from msgspec.structs import replace
 
-from tangleway.kiosk.sales.saved_sales import VisitorSale
+from tangleway.kiosk.sales.saved_sales import ChargeSale, VisitorSale
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.price_texts import rate_text
 from tangleway.negotiation import START_QUANTITY, ElementKind, Service, Tariff, Usage
@@ -150,7 +150,7 @@ def _causes_of_reduction(
 ) -> list[str]:
     causes: list[str] = []
     sale = visit[-1]
-    if (gap := sale.gap) is not None and gap.waived:
+    if isinstance(sale, ChargeSale) and (gap := sale.gap) is not None and gap.waived:
         start = words.time_of_day(gap.from_us, sale.quote.zone)
         end = words.time_of_day(gap.until_us, sale.quote.zone)
         causes.append(
@@ -158,7 +158,7 @@ def _causes_of_reduction(
                 "The site could not see your cable from %(start)s to %(end)s.", start=start, end=end
             )
         )
-    if sale.shortfall:
+    if isinstance(sale, ChargeSale) and sale.shortfall:
         causes.append(
             words.gettext("You pay nothing after your Stop, and no more than was reserved.")
         )

@@ -16,7 +16,13 @@ from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason, reason_of, translatable
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.running_cost import cost_now
-from tangleway.kiosk.sales.saved_sales import SaleStage, VisitorSale
+from tangleway.kiosk.sales.saved_sales import (
+    ChargeSale,
+    ParkingSale,
+    SaleStage,
+    VisitorSale,
+    stay_after,
+)
 from tangleway.kiosk.web.bank_pages import BankPages
 from tangleway.kiosk.web.cable_values import doubtful_gap, is_cable_hidden
 from tangleway.kiosk.web.card_pages import CardPages
@@ -146,7 +152,7 @@ class SalePages:
 
         way_out = None
         trouble = None
-        if live is None or sale.stay:
+        if live is None or stay_after(sale):
             try:
                 way_out = await self._kiosk.way_out(sale)
             except TanglewayError as error:  # The page asks again.
@@ -168,7 +174,7 @@ class SalePages:
             is_partly_paid=bool(other_parts),
         )
         opening = self._opening_of(sale)
-        has_ended = sale.stage is SaleStage.ENDED and not sale.stay
+        has_ended = sale.stage is SaleStage.ENDED and not stay_after(sale)
         return self._layout.render(
             request,
             SALE_TEMPLATES.get(sale.quote.service, "sale"),
@@ -318,7 +324,8 @@ class SalePages:
 
 def _cost_max(sale: VisitorSale) -> int:
     """Return the most that a running sale can still cost. [base units]"""
-    limit = sale.quote.at_most if sale.reserved is None else sale.budget or sale.reserved
+    budget = sale.budget if isinstance(sale, ChargeSale) else 0
+    limit = sale.quote.at_most if sale.reserved is None else budget or sale.reserved
     maximum = sale.quote.tariff.maximum
     return limit if maximum is None else min(limit, maximum)
 
@@ -333,7 +340,7 @@ def _end_reason(sale: VisitorSale) -> str:
 
 def _exit_failure(sale: VisitorSale) -> str:
     """Return why a sale has not opened the exit, unless only its card was too low; or nothing."""
-    if sale.too_little or sale.exit_paid_us:
+    if not isinstance(sale, ParkingSale) or sale.too_little or sale.exit_paid_us:
         return ""
     is_refused = sale.quote.stay and not sale.paid
     return _end_reason(sale) if is_refused or sale.reason == Reason.STILL_SHUT else ""

@@ -6,7 +6,7 @@ from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason, reason_of, translatable
 from tangleway.kiosk.sales.running import LiveSale
-from tangleway.kiosk.sales.saved_sales import SaleStage, VisitorSale
+from tangleway.kiosk.sales.saved_sales import ParkingSale, SaleStage, VisitorSale
 from tangleway.kiosk.web.cable_values import is_cable_hidden
 from tangleway.negotiation import Service
 
@@ -149,19 +149,21 @@ def sale_state(
         is_exit_unknown: Whether the car park was asked for that in vain.
         is_partly_paid: Whether other sales have paid for the same stay.
     """
-    service = sale.quote.service
-    is_unsettled = sale.stage is SaleStage.BUYING and bool(sale.stay or sale.left_us)
-    if sale.stage is not SaleStage.ENDED:
-        if live is None:
-            return SaleState.BROKEN
-        if service is Service.TOLL:
-            return SaleState.STARTING
-        if service is not Service.PARK:
-            return _charge_state(live, now_us)
-        if not is_unsettled:
-            return _parking_state(live, now_us)
+    is_open = sale.stage is not SaleStage.ENDED
+    is_toll = sale.quote.service is Service.TOLL
+    if is_open and live is None:
+        return SaleState.BROKEN
+    if not isinstance(sale, ParkingSale):
+        if is_open and live is not None:
+            return SaleState.STARTING if is_toll else _charge_state(live, now_us)
+        if is_toll:
+            return SaleState.TOLL_PAID if sale.cost else SaleState.NOTHING_PAID
+        return SaleState.PAID if sale.paid else SaleState.NOTHING_PAID
 
-    if service is Service.PARK and is_exit_unknown:
+    is_unsettled = sale.stage is SaleStage.BUYING and bool(sale.stay or sale.left_us)
+    if is_open and live is not None and not is_unsettled:
+        return _parking_state(live, now_us)
+    if is_exit_unknown:
         return SaleState.EXIT_UNKNOWN
     if way_out is not None:
         return _way_out_state(sale, way_out, now_us)
@@ -170,9 +172,7 @@ def sale_state(
     return _ended_state(sale, is_partly_paid=is_partly_paid)
 
 
-def _ended_state(sale: VisitorSale, *, is_partly_paid: bool) -> SaleState:
-    if sale.quote.service is Service.TOLL:
-        return SaleState.TOLL_PAID if sale.cost else SaleState.NOTHING_PAID
+def _ended_state(sale: ParkingSale, *, is_partly_paid: bool) -> SaleState:
     if sale.quote.has_no_ticket and not (sale.paid or sale.left_us):
         return SaleState.TICKET_REFUSED
     if sale.is_said_left and sale.stay:
@@ -181,7 +181,7 @@ def _ended_state(sale: VisitorSale, *, is_partly_paid: bool) -> SaleState:
 
 
 def _charge_state(live: LiveSale, now_us: int) -> SaleState:
-    sale = live.sale
+    sale = live.charge
     if sale.stage is SaleStage.PAYING:
         return SaleState.SETTLING
     if live.is_stop_unanswered(now_us):
@@ -203,7 +203,7 @@ def _charge_state(live: LiveSale, now_us: int) -> SaleState:
 
 
 def _unobstructed_state(live: LiveSale) -> SaleState:
-    sale = live.sale
+    sale = live.charge
     progress = live.progress
     if live.has_outdated_ready_by:
         return SaleState.STARTING
@@ -241,7 +241,7 @@ def _parking_state(live: LiveSale, now_us: int) -> SaleState:
     return SaleState.PARKED_SITE_SILENT if live.is_site_silent(now_us) else SaleState.PARKED
 
 
-def _way_out_state(sale: VisitorSale, way_out: ShownPrice, now_us: int) -> SaleState:
+def _way_out_state(sale: ParkingSale, way_out: ShownPrice, now_us: int) -> SaleState:
     if way_out.at_most:
         return SaleState.DUE_AFTER_LEAVING if way_out.is_paid_later else SaleState.DUE
     is_awaited = way_out.may_have_left_us is None and now_us < sale.exit_paid_us + PAID_EXIT_US

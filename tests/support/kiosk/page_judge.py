@@ -42,12 +42,12 @@ def visit_of(sale: dict) -> str:
 class Books:
     """A kiosk's journal at one moment. Its sums are returned in cents."""
 
-    def __init__(self, notes: dict[str, bytes]) -> None:
+    def __init__(self, notes: dict[str, bytes], sales: list[dict]) -> None:
         def named(prefix: str) -> dict[str, Any]:
             own = (name for name in notes if name.startswith(prefix))
             return {name.removeprefix(prefix): json.loads(notes[name]) for name in own}
 
-        self.sales = named("kiosk sale/")
+        self.sales = {each["number"]: each for each in sales}
         self.cards = named("kiosk card details/")
         self.links = named("kiosk id/")
         self.balances = {card: each // CENT for card, each in named("kiosk card/").items()}
@@ -71,7 +71,7 @@ class Books:
         return sum(it[field] for it in self.parts(number) if it["stage"] == "ended") // CENT
 
     def is_over(self, number: str) -> bool:
-        return all(it["stage"] == "ended" and not it["is_inside"] for it in self.parts(number))
+        return all(it["stage"] == "ended" and not it.get("is_inside") for it in self.parts(number))
 
     def link_codes(self, card: str) -> set[str]:
         return {key[:4].upper() for key, each in self.links.items() if card in each["payers"]}

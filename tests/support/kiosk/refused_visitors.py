@@ -1,7 +1,7 @@
 """Visitors whose purchases a kiosk refuses, and the records that they leave."""
 
 from tangleway.kiosk.cards.book import RESERVATION_NOTE
-from tangleway.kiosk.sales.saved_sales import SALE_NOTE
+from tests.support.kiosk.stored_sales import saved_sales
 from tests.support.kiosk.town_kiosk import SAME_PRICE, TownKiosk
 from tests.support.town.shops import car_park
 
@@ -29,7 +29,7 @@ async def refused(at: TownKiosk, number: str, card: str) -> None:
 async def records(at: TownKiosk) -> list[set[str]]:
     """Return the numbers of the sales and reservations in the journal."""
     journal = at.cards._journal
-    return [
-        {name.removeprefix(prefix) for name in await journal.notes(prefix)}
-        for prefix in (SALE_NOTE, RESERVATION_NOTE)
-    ]
+    reservations = {
+        name.removeprefix(RESERVATION_NOTE) for name in await journal.notes(RESERVATION_NOTE)
+    }
+    return [{each.number for each in saved_sales(journal)}, reservations]

@@ -16,7 +16,8 @@ from tangleway.kiosk.members.charge_table import members_by_dialogue
 from tangleway.kiosk.members.member_file import ListedMember, MemberFile, read_members
 from tangleway.kiosk.members.on_account import OnAccountPayments
 from tangleway.kiosk.offers.quotes import ShownPrice
-from tangleway.kiosk.sales.saved_sales import VisitorSale, store_sale
+from tangleway.kiosk.sales.sale_store import store_sale
+from tangleway.kiosk.sales.saved_sales import ChargeSale
 from tangleway.negotiation import Element, ElementKind, Tariff
 from tangleway.runtime import SqlJournal
 
@@ -236,7 +237,7 @@ async def test_members_charges_share_one_monthly_limit_in_the_billing_time_zone(
     try:
         (payer,) = await payments.allowance("04:aa:bb:01")
         for each in "abcd":
-            sale = VisitorSale(number=each, payer=payer, quote=price, began_us=0, dialogue=each)
+            sale = ChargeSale(number=each, payer=payer, quote=price, began_us=0, dialogue=each)
             await store_sale(journal, sale)
 
         assert {await payments.reserve(each, payer, 80 * TOKEN) for each in "aab"} == {10 * TOKEN}

@@ -9,6 +9,7 @@ from ledger_core import RefusedError
 from tests.support.kiosk import cables
 from tests.support.kiosk.cables import CAR, LEFT, plug, readers_with_links, until_paying
 from tests.support.kiosk.linked_cards import TAP
+from tests.support.kiosk.stored_sales import all_sales
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import Shop
@@ -44,7 +45,7 @@ async def test_strangers_prepaid_card_linked_to_a_car_neither_sees_nor_pays_the_
             await plug(shop, is_in=False)
         await live.is_over.wait()
         await town.clock.sleep(5)
-        assert [sale.payer for sale in at.kiosk.sales.latest_first()] == [owner]
+        assert [sale.payer for sale in all_sales(at.kiosk)] == [owner]
 
 
 async def test_car_that_has_charged_must_be_plugged_in_again_before_autocharge_restarts(

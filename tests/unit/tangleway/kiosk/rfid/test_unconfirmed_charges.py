@@ -11,6 +11,7 @@ from tangleway.kiosk.rfid.presented_ids import PresentedId
 from tangleway.runtime import SystemClock
 from tests.support.kiosk import cables
 from tests.support.kiosk.cables import CAR, pay, plug, readers_with_links, until_paying, with_cables
+from tests.support.kiosk.stored_sales import all_sales
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import Shop
 from tests.support.town.town import Town
@@ -47,7 +48,7 @@ async def test_autocharge_id_processed_late_does_not_pay_for_the_next_car_at_the
             thief.stop()
         await town.clock.sleep(60)
         assert not at.kiosk._charges_of(owner)
-        assert not any(each.paid for each in at.kiosk.sales.latest_first() if each.payer == owner)
+        assert not any(each.paid for each in all_sales(at.kiosk) if each.payer == owner)
 
 
 async def test_autocharge_id_processed_late_still_pays_if_its_car_stayed_plugged_in(

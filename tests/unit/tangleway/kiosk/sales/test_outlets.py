@@ -2,7 +2,6 @@
 
 from collections.abc import AsyncIterator
 
-import msgspec
 import pytest
 
 from charger_agent.drivers.simulated import SimulatedCharger
@@ -116,9 +115,8 @@ async def test_outlet_stays_usable_after_the_clock_is_set_back(town: Town, shop:
         await plug(shop)
         await charge(at, "first")
         await plug(shop, is_in=False)
-        sale = await at.kiosk.sale("first")
         late_us = town.clock.now_us() + 7_200_000_000
-        at.kiosk._past.ended["first"] = msgspec.structs.replace(sale, charged_until_us=late_us)
+        await at.kiosk._past.change("first", charged_until_us=late_us)
         await plug(shop)
         await town.clock.sleep(5)
         await charge(at, "second")

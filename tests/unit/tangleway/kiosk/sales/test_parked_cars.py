@@ -3,7 +3,6 @@
 import pytest
 
 from tangleway.kiosk.sales import ended as past_sales
-from tangleway.kiosk.sales.saved_sales import SALE_NOTE
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town, key_of
@@ -58,23 +57,11 @@ async def test_looking_up_a_parked_car_reads_only_its_own_journal_entry(
         async with town_kiosk(town, "square") as at:
             while any(at.kiosk.live(number) is not None for number in numbers):
                 await town.clock.sleep(0.1)
-            journal, asked = at.kiosk._journal, list[str]()
-            notes = journal.notes
-
-            async def count(beginning: str, *others: str) -> dict[str, bytes]:
-                asked.extend((beginning, *others))
-                return await notes(beginning, *others)
-
-            class CountedNotes(dict):
-                def get(self, name):
-                    asked.append(name)
-                    return super().get(name)
-
-            monkeypatch.setattr(journal, "notes", count)
-            monkeypatch.setattr(journal, "_notes", CountedNotes(journal._notes))
+            asked = list[str]()
+            at.kiosk.journal.read_tables(lambda file: file.set_trace_callback(asked.append))
             sale = await at.kiosk.parked_by(cards[-1], "square")
             assert sale is not None
-            assert asked == [SALE_NOTE + sale.number]
+            assert [f"number = '{sale.number}'" in each for each in asked] == [True]
 
 
 async def test_old_sale_is_not_deleted_while_its_car_is_still_parked(

@@ -4,7 +4,7 @@ import pytest
 
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.sales.refunds import _refund_total
-from tangleway.kiosk.sales.saved_sales import BANK_PAYER, MEMBER_PAYER, SalePart, VisitorSale
+from tangleway.kiosk.sales.saved_sales import BANK_PAYER, MEMBER_PAYER, ChargeSale, SalePart
 from tests.support.town.shops import tariff
 
 
@@ -21,7 +21,7 @@ def test_refund_of_a_partly_paid_charge_is_cut_by_the_gap_for_bank_cards_but_not
     payer, credited, refund
 ):
     """The charge has cost 700, of which the limit or the bank has allowed 300."""
-    sale = VisitorSale(
+    sale = ChargeSale(
         number="a",
         payer=payer + "Anna",
         quote=ShownPrice(seller="mill", place="1", tariff=tariff(energy=400), at_most=1_000),

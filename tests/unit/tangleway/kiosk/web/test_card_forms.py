@@ -7,6 +7,7 @@ import pytest
 
 from tangleway.kiosk.desk import BlockCard, CloseCard, JoinCards, PayOutCard
 from tests.support.kiosk.memory_browser import Browser
+from tests.support.kiosk.stored_sales import all_sales
 from tests.support.kiosk.visited_town import CENT, VisitedTown, visited_town
 
 pytestmark = pytest.mark.heavy
@@ -65,7 +66,7 @@ async def test_unusable_card_is_refused_on_each_form_with_its_reason_and_a_field
             assert "code" in remembering.page.form_with(button)[0].inputs
             await phone.open(address)
             assert REASONS[how] in await phone.tap(button, code=code)
-            assert not list(town.kiosk.sales.latest_first())
+            assert not all_sales(town.kiosk)
         await phone.tap("Pay the toll", code=await town.card(1_000))
         await town.until(phone, "The toll is paid")
 
@@ -81,7 +82,7 @@ async def test_card_that_is_too_small_for_the_start_fee_is_refused_on_the_form(
         if cents > fee_cents:
             await phone.tap("Charge for")
         assert "Your card holds too little for this" in phone.text
-        assert not list(town.kiosk.sales.latest_first())
+        assert not all_sales(town.kiosk)
 
         await phone.tap("Charge for up to 80.00", code=await town.card(8_000))
         await town.until(phone, "Plug in now")

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ledger_core import Currency
 from tangleway.kiosk.offers.quotes import ShownPrice
-from tangleway.kiosk.sales.saved_sales import VisitorSale
+from tangleway.kiosk.sales.saved_sales import ChargeSale
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.receipt_rows import receipt_rows
 from tangleway.negotiation import ElementKind, Service, Usage
@@ -22,7 +22,7 @@ NOON = dt.datetime(2027, 1, 5, 12, tzinfo=dt.UTC)
 
 PRICES = tariff(energy=40 * CENT, flat=50 * CENT)
 QUOTE = ShownPrice(seller="mill", place="1", tariff=PRICES, at_most=8_000 * CENT)
-SALE = VisitorSale(number="a", payer="card", quote=QUOTE, began_us=0)
+SALE = ChargeSale(number="a", payer="card", quote=QUOTE, began_us=0)
 GAP = CableGap(from_us=1, until_us=2, energy_wh=0, cost=0, waived=100 * CENT)
 
 RECEIPT = SalesReceipt(
