@@ -319,7 +319,9 @@ class VisitorPurchases:
                 change = runtime.debts.save if debt.amount > 0 else runtime.debts.close
                 await change(debt, write=partial(self._save_with_notes, live))
 
-    async def _save_with_notes(self, live: LiveSale, notes: Mapping[NoteName, bytes | None]) -> None:
+    async def _save_with_notes(
+        self, live: LiveSale, notes: Mapping[NoteName, bytes | None]
+    ) -> None:
         await self._journal.write_tables(partial(write_sale, sale=live.sale), notes)
 
     async def _stop_when_wanted(self, live: LiveSale, purchase: RunningPurchase) -> None:
