@@ -7,7 +7,8 @@ import asyncio
 import os
 import select
 import sys
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 from tangleway.basics.service_manager import report_started
 
@@ -18,6 +19,9 @@ HEARTBEAT = b'{"event": "heartbeat"}\n'
 
 WAITING = "waiting for the node"
 """The event, and the status for systemd, of a program that cannot open without its node."""
+
+CONVERTING = "converting the journal"
+"""The same for a program that is converting its data. A restart would only begin that again."""
 
 HEARTBEAT_INTERVAL_S = 2.0
 
@@ -50,6 +54,25 @@ def report_waiting() -> None:
     report_started(WAITING)
     if has_runner():
         _print(f'{{"event": "{WAITING}"}}\n'.encode())
+
+
+@contextmanager
+def reporting_conversion(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
+    """Keep notifying systemd or the runner while a block, in another thread, converts data."""
+    is_converting = True
+
+    def report() -> None:
+        if is_converting:
+            report_started(CONVERTING)
+            if has_runner():
+                _print(f'{{"event": "{CONVERTING}"}}\n'.encode())
+            loop.call_later(HEARTBEAT_INTERVAL_S, report)
+
+    loop.call_soon_threadsafe(loop.call_later, HEARTBEAT_INTERVAL_S, report)
+    try:
+        yield
+    finally:
+        is_converting = False
 
 
 def _print(line: bytes) -> None:

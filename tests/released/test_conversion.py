@@ -4,6 +4,7 @@ import os
 import random
 import signal
 import sqlite3
+import threading
 from base64 import b64decode
 from contextlib import closing
 
@@ -11,6 +12,7 @@ import msgspec
 import pytest
 
 from ledger_core import InputError
+from tangleway.basics import heartbeat
 from tangleway.cli.command import run_command
 from tangleway.runtime import (
     JournalDamagedError,
@@ -81,6 +83,21 @@ async def test_reader_sees_the_converted_notes_and_changes_nothing(file):
     assert file.read_bytes() == before
     assert seen == await notes_after_a_start(file)
     assert seen.keys() != KIOSK.keys()
+    assert execute(file, "PRAGMA user_version") == (JOURNAL_FORMAT,)
+
+
+async def test_long_conversion_keeps_telling_the_runner(file, monkeypatch):
+    told, convert = threading.Semaphore(0), sql_journal.convert_journal
+    monkeypatch.setenv(heartbeat.VARIABLE, "1")
+    monkeypatch.setattr(heartbeat, "HEARTBEAT_INTERVAL_S", 0.001)
+    monkeypatch.setattr(heartbeat, "_print", lambda line: b"converting" in line and told.release())
+
+    def convert_slowly(*words, **options):
+        assert all(told.acquire(timeout=60) for _ in range(3))
+        convert(*words, **options)
+
+    monkeypatch.setattr(sql_journal, "convert_journal", convert_slowly)
+    await notes_after_a_start(file)
     assert execute(file, "PRAGMA user_version") == (JOURNAL_FORMAT,)
 
 

@@ -47,6 +47,7 @@ from sqlalchemy.exc import DBAPIError
 from sqlalchemy.pool import NullPool
 from sqlmodel import create_engine
 
+from tangleway.basics.heartbeat import reporting_conversion
 from tangleway.basics.private_files import make_private, narrow
 from tangleway.negotiation import State
 from tangleway.runtime.bulk_reading import rows_at_once, sqlite_of
@@ -306,7 +307,7 @@ class SqlJournal:
         worker = ThreadPoolExecutor(1, thread_name_prefix="journal")
         journal = cls(Path(path), open_engine(Path(path), is_scenario=is_story), worker)
         try:
-            await journal._run(journal._open)
+            await journal._run(functools.partial(journal._open, asyncio.get_running_loop()))
         except BaseException:
             await journal.close()
             raise
@@ -580,7 +581,7 @@ class SqlJournal:
                 raise JournalDamagedError(damaged(self._path))
             yield
 
-    def _open(self) -> None:
+    def _open(self, loop: asyncio.AbstractEventLoop) -> None:
         """Open the file, check it and create its tables."""
         self._connection = self._engine.connect()
         with self._transaction() as connection:
@@ -588,7 +589,8 @@ class SqlJournal:
             if not is_large and not is_consistent(connection):
                 raise JournalDamagedError(damaged(self._path))
             if needs_conversion(file := sqlite_of(connection), self._path):
-                self._convert(file)
+                with reporting_conversion(loop):
+                    self._convert(file)
 
             METADATA.create_all(connection)
             for index in INDEXES:

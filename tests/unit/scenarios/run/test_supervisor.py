@@ -134,6 +134,23 @@ async def test_startup_waits_for_a_busy_process_until_it_exceeds_a_cpu_time_limi
         )
 
 
+async def test_process_that_converts_its_journal_may_take_longer_than_any_start(
+    tmp_path: Path, kept: Supervisor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, value in {"IDLE_S": 0.5, "STARTING_WORK_S": 0.4, "LOOK_S": 0.05}.items():
+        monkeypatch.setattr(module, name, value)
+    converts = f"""import time
+for busy in [True] * 16 + [False] * 16:
+    print('{{"event": "{module.CONVERTING}"}}', flush=True)
+    until_s = time.process_time() + 0.05
+    while busy and time.process_time() < until_s:
+        pass
+    time.sleep(0 if busy else 0.05)
+"""
+    await kept.start([part(tmp_path, "kiosk", converts + SERVES)])
+    assert kept.keepers[0].serves
+
+
 async def test_killed_process_is_restarted(
     tmp_path: Path, kept: Supervisor, reported: Reported, monkeypatch: pytest.MonkeyPatch
 ) -> None:
