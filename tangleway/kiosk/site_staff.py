@@ -201,7 +201,7 @@ class SiteStaffDesk:
             )
         live = await kiosk.begin(number, FREE_PAYER + number, replace(price, by_cable=False))
         assert live is not None, "its number is new"
-        return self._purchase(live.sale)
+        return self._purchase(live.charge)
 
     def _stop(self, request: StopPurchases) -> tuple[KioskPurchase, ...]:
         sales = self._kiosk.sales
@@ -210,7 +210,7 @@ class SiteStaffDesk:
         stopped = [user] if user else sales.sales_at(*place)
         for live in stopped:
             live.stop(Reason.ENDED)
-        return tuple(self._purchase(each.sale) for each in stopped)
+        return tuple(self._purchase(it.sale) for it in stopped if isinstance(it.sale, ChargeSale))
 
     async def _dismiss_shortfalls(self, request: DismissShortfalls) -> tuple[KioskPurchase, ...]:
         sales = [

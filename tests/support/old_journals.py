@@ -12,7 +12,6 @@ TABLES = """
     CREATE TABLE note (name PRIMARY KEY, value);
     CREATE TABLE dialogue (dialogue, transactions, snapshot);
     CREATE TABLE chunk (dialogue, "index", readings);
-    PRAGMA user_version = 3;
 """
 
 
@@ -22,14 +21,14 @@ async def plant(journal, notes):
         await journal.note_all(notes)
 
 
-async def convert(journal, *, now_us=1):
+async def convert(journal, *, now_us=1, since=3):
     before = await journal.notes("")
     dialogues = [
         (each.dialogue, json.dumps(each.transactions), each.snapshot)
         for each in await journal.sessions()
     ]
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as file:
-        file.executescript(TABLES)
+        file.executescript(f"{TABLES} PRAGMA user_version = {since}")
         file.executemany("INSERT INTO note VALUES (?, ?)", before.items())
         file.executemany("INSERT INTO dialogue VALUES (?, ?, ?)", dialogues)
         convert_journal(file, now_us=now_us)

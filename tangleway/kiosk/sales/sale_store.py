@@ -13,11 +13,11 @@ import msgspec
 from msgspec.structs import asdict, replace
 from sqlalchemy import (
     ClauseElement,
+    ColumnElement,
     ColumnExpressionArgument,
     Table,
     bindparam,
     func,
-    literal_column,
     select,
     text,
 )
@@ -103,7 +103,7 @@ class SaleQuery(Generic[_SaleT]):
         joined = SALES.outerjoin(CHARGES, CHARGES.c.sale == SALES.c.number)
         joined = joined.outerjoin(PARKINGS, PARKINGS.c.sale == SALES.c.number)
         chosen = select(SALES, CHARGES, PARKINGS, parts.scalar_subquery()).select_from(joined)
-        order = (SALES.c.began_us.desc(), literal_column("kiosk_sale.rowid").desc())
+        order = (SALES.c.began_us.desc(), text("kiosk_sale.rowid DESC"))
         self._statement = Statement(chosen.where(*conditions).order_by(*order))
 
     def run(self, file: sqlite3.Connection, **values: object) -> list[_SaleT]:
@@ -116,7 +116,7 @@ class SaleQuery(Generic[_SaleT]):
         return journal.read_tables(lambda file: self.run(file, **values))
 
 
-def among(table: Table, *conditions: Condition) -> Condition:
+def among(table: Table, *conditions: Condition) -> ColumnElement[bool]:
     """Return the condition that a sale has a certain row in another table."""
     return SALES.c.number.in_(select(table.c.sale).where(*conditions).correlate(None))
 
@@ -286,5 +286,6 @@ def _create_tables(file: sqlite3.Connection) -> None:
     if not file.in_transaction:  # `sqlite3` begins none for these statements.
         file.execute("BEGIN")
     for table in METADATA.tables.values():
-        for statement in (CreateTable(table), *map(CreateIndex, table.indexes)):
-            file.execute(str(statement.compile(dialect=_DIALECT)))
+        file.execute(str(CreateTable(table).compile(dialect=_DIALECT)))
+        for index in table.indexes:
+            file.execute(str(CreateIndex(index).compile(dialect=_DIALECT)))

@@ -243,7 +243,7 @@ class CardPages:
         stays = [sale for each in payers for sale in await self._kiosk.stays_of(each, seller)]
         if not stays and (just_left := await self._kiosk.just_left(card, seller)):
             return [just_left]
-        return stays
+        return [*stays]
 
     async def _forget_card(self, request: web.Request) -> web.Response:
         """Delete a visitor's card from a phone."""

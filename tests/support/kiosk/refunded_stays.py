@@ -1,6 +1,6 @@
 """A visitor's stay, and its refund by the car park."""
 
-from tangleway.runtime import Refunds, Runtime
+from tangleway.runtime import Entry, Refunds, Runtime
 from tests.support.kiosk.town_kiosk import TownKiosk
 from tests.support.town.town import GRANT, Town
 
@@ -22,10 +22,15 @@ async def parked_and_left(at: TownKiosk) -> tuple[str, int]:
 
 
 async def refund(
-    town: Town, runtime: Runtime, amount: int | None, *, seller: str = "square"
+    town: Town,
+    runtime: Runtime,
+    amount: int | None,
+    *,
+    seller: str = "square",
+    entry: Entry | None = None,
 ) -> None:
-    """Refund the latest sale of a seller, as its operator does."""
+    """Refund a seller's sale, by default the latest, as its operator does."""
     given = Refunds(runtime)
-    entry = max(await town.entries(seller), key=lambda each: each.changed_at_us)
+    entry = entry or max(await town.entries(seller), key=lambda each: each.changed_at_us)
     await given.give_back(entry, amount, within_s=WITHIN_S)
     await given.close()

@@ -21,7 +21,7 @@ def all_sales(kiosk) -> list[VisitorSale]:
     ]
 
 
-async def take_sale_notes(journal) -> dict[str, dict]:
+async def take_sale_notes(journal) -> dict[str, bytes]:
     """Delete the tables, and return the sales with the names and fields of format 4's notes."""
 
     def drop(file):
@@ -30,4 +30,4 @@ async def take_sale_notes(journal) -> dict[str, dict]:
 
     notes = {f"kiosk sale/{it.number}": msgspec.to_builtins(it) for it in saved_sales(journal)}
     await journal.write_tables(drop)
-    return {name: {k: v for k, v in it.items() if k != "account"} for name, it in notes.items()}
+    return {name: msgspec.json.encode(fields) for name, fields in notes.items()}

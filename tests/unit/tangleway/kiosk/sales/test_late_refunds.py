@@ -146,7 +146,7 @@ async def test_refund_is_held_back_until_the_visitors_payment_has_been_captured(
         assert await spent(at, card) == cost - 100
 
 
-async def test_refund_for_an_unknown_sale_is_logged_once_and_unrelated_transfers_are_not(town):
+async def test_refund_for_an_unknown_sale_becomes_a_debt_and_unrelated_transfers_do_not(town):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         await wallet_of(town, "mill").pay(
@@ -156,6 +156,7 @@ async def test_refund_for_an_unknown_sale_is_logged_once_and_unrelated_transfers
         await credit(town, 100, digest=b"x" * 32)
         with capture_logs() as lines:
             assert await spent(at, card) == cost
+        assert await owed(at) == [(100, f"{UNKNOWN_SALE} (payment {'78' * 8})")]
     assert [each["amount"] for each in lines if each["event"] == UNKNOWN_SALE] == [format_sum(100)]
 
 
