@@ -5,13 +5,14 @@ from contextlib import suppress
 import msgspec
 
 from ledger_core import TanglewayError, format_sum
-from tangleway.kiosk.cards.book import BookingKind, CardTotals
+from tangleway.kiosk.cards.book import CardTotals
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.sales.sale_store import OPEN_SALES
 from tangleway.runtime import Runtime
 
 CHECK_INTERVAL_S = 3_600.0
-"""Interval between two checks, each of which reads the whole book. [real s]"""
+"""Interval between two checks. [real s]"""
 
 
 class CardCover(msgspec.Struct, frozen=True, kw_only=True):
@@ -47,15 +48,17 @@ class CardCover(msgspec.Struct, frozen=True, kw_only=True):
 async def cover_of(cards: PrepaidCards, kiosk: Kiosk) -> CardCover:
     """Return what the kiosk owes and has now."""
     account = await kiosk.account_balance()
-    book = await cards.book()
+    book = await cards.summary([each.number for each in OPEN_SALES.read(kiosk.journal)])
     in_purchases = sum(
         held.amount
         for number, held in book.held.items()
         if (live := kiosk.live(number)) is not None and live.sale.dialogue
     )
-    is_upgraded = any(each.first.kind is BookingKind.CARRIED_OVER for each in book.cards)
     return CardCover(
-        totals=book.totals, account=account, in_purchases=in_purchases, is_upgraded=is_upgraded
+        totals=book.totals,
+        account=account,
+        in_purchases=in_purchases,
+        is_upgraded=book.has_carried_over,
     )
 
 

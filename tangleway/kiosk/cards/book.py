@@ -165,6 +165,20 @@ class CardTotals(msgspec.Struct, frozen=True, kw_only=True):
     spent: int
     paid_out: int
 
+    @classmethod
+    def of(
+        cls, sums: Counter[BookingKind], *, on_cards: int, held: Mapping[str, Reservation]
+    ) -> Self:
+        """Return the totals for the sums of all bookings, and the open reservations."""
+        return cls(
+            on_cards=on_cards,
+            held=sum(each.amount for each in held.values()),
+            made=sums[BookingKind.MADE] + sums[BookingKind.CARRIED_OVER],
+            refunded=sums[BookingKind.REFUNDED],
+            spent=sums[BookingKind.SPENT] + sums[BookingKind.CORRECTED],
+            paid_out=sums[BookingKind.PAID_OUT],
+        )
+
     @property
     def owed(self) -> int:
         """What the kiosk owes to the owners of all cards."""
@@ -188,6 +202,16 @@ class ListedCard(msgspec.Struct, frozen=True, kw_only=True):
     """[base units]"""
     first: CardBooking
     """The booking with which it was made or carried over."""
+
+
+class BookSummary(NamedTuple):
+    """The sums of a `CardBook`."""
+
+    totals: CardTotals
+    held: dict[str, Reservation]
+    """The open reservations, by the number of their sale."""
+    has_carried_over: bool
+    """Whether some cards are older than the book."""
 
 
 class CardBook(NamedTuple):
@@ -229,18 +253,17 @@ class CardBook(NamedTuple):
         return cls(sorted(cards, key=lambda each: each.first.at_us), bookings, held)
 
     @property
+    def summary(self) -> BookSummary:
+        has_carried_over = any(each.kind is BookingKind.CARRIED_OVER for each in self.bookings)
+        return BookSummary(self.totals, self.held, has_carried_over)
+
+    @property
     def totals(self) -> CardTotals:
         sums = Counter[BookingKind]()
         for booking in self.bookings:
             sums[booking.kind] += booking.amount
-        return CardTotals(
-            on_cards=sum(each.balance for each in self.cards),
-            held=sum(each.amount for each in self.held.values()),
-            made=sums[BookingKind.MADE] + sums[BookingKind.CARRIED_OVER],
-            refunded=sums[BookingKind.REFUNDED],
-            spent=sums[BookingKind.SPENT] + sums[BookingKind.CORRECTED],
-            paid_out=sums[BookingKind.PAID_OUT],
-        )
+        on_cards = sum(each.balance for each in self.cards)
+        return CardTotals.of(sums, on_cards=on_cards, held=self.held)
 
 
 def number_of(card: str) -> str:

@@ -12,7 +12,7 @@ or *releases* the reservation, and the rest goes back: to the card, or to the on
 import asyncio
 import hmac
 import secrets
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 
 import msgspec
@@ -27,15 +27,18 @@ from tangleway.kiosk.cards.book import (
     NUMBER_LENGTH,
     RESERVATION_NOTE,
     BookingKind,
+    BookSummary,
     Card,
     CardBook,
     CardBooking,
     CardState,
+    CardTotals,
     Fate,
     Reservation,
     Transfer,
     number_of,
 )
+from tangleway.kiosk.cards.booking_sums import SERIAL_DIGITS, booking_sums
 from tangleway.kiosk.errors import NoBalanceError, ReservationDeclinedError
 from tangleway.kiosk.reasons import Reason
 from tangleway.runtime import Clock, Journal, JournalNotes, SystemClock
@@ -274,6 +277,20 @@ class PrepaidCards:
         async with self._lock:
             return CardBook.of(await self._journal.notes(*BOOK_NOTES))
 
+    async def summary(self, open_sales: Iterable[str]) -> BookSummary:
+        """Return the sums of `book`. Unless they differ, this reads nothing of the ended sales."""
+        async with self._lock:
+            count = await JournalNotes(self._journal, BOOKING_COUNT_NOTE).get() or 0
+            sums = await booking_sums(self._journal, count=count)
+            found = {sale: await self._reservations.get(sale) for sale in open_sales}
+            held = {sale: it for sale, it in found.items() if it and it.fate is Fate.OPEN}
+            on_cards = sum((await self._balances.all()).values())
+
+        totals = CardTotals.of(sums, on_cards=on_cards, held=held)
+        if totals.difference:
+            return (await self.book()).summary
+        return BookSummary(totals, held, BookingKind.CARRIED_OVER in sums)
+
     async def set_blocked(self, card: str, *, is_blocked: bool, by: str, reason: str = "") -> None:
         """Block or unblock a card. Sales that hold its money already are still paid."""
         async with self._changing() as change:
@@ -352,7 +369,9 @@ class PrepaidCards:
         if change.bookings:
             count = await JournalNotes(self._journal, BOOKING_COUNT_NOTE).get() or 0
             for serial, booking in enumerate(change.bookings, count + 1):
-                change.notes[BOOKING_NOTE + f"{serial:010}"] = BOOKING_NOTE.pack(booking)
+                change.notes[BOOKING_NOTE + f"{serial:0{SERIAL_DIGITS}}"] = BOOKING_NOTE.pack(
+                    booking
+                )
             change.set(BOOKING_COUNT_NOTE, count + len(change.bookings))
         if change.notes:
             await self._journal.note_all(change.notes)

@@ -18,11 +18,14 @@ from tangleway.kiosk import (
     card_svg,
     sticker_svg,
 )
+from tangleway.kiosk.cards import booking_sums
+from tangleway.kiosk.cards.book import BOOKING_NOTE
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
+from tangleway.runtime import MemoryJournal
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.old_journals import convert, plant
 from tests.support.town.shops import car_park, open_shop
@@ -203,3 +206,19 @@ def test_sticker_translates_default_barriers_and_does_not_forbid_the_banks_page(
     german = sticker_svg(msgspec.structs.replace(settings, language="de"), **sticker)
     assert f">square {printed}<" in german
     assert "The code must lead to this address:" in sticker_svg(settings, **sticker)
+
+
+async def test_summary_has_the_books_sums_without_reading_the_ended_sales(monkeypatch) -> None:
+    monkeypatch.setattr(booking_sums, "PAGE_DIGITS", 1)
+    cards = PrepaidCards(journal := MemoryJournal(), secret=b"s" * 32)
+    card = await cards.find(await cards.issue(1_000))
+    for number in map(str, range(25)):
+        await cards.reserve(number, card, 7)
+        assert await cards.summary([number]) == (await cards.book()).summary
+        await cards.capture(number, 5)
+    await cards.reserve("open", card, 9)
+    expected = (await cards.book()).summary
+    assert await cards.summary([]) == expected  # It finds a reservation that no open sale has.
+
+    await journal.note_all(BOOKING_NOTE.deleting(await journal.notes(BOOKING_NOTE + "000000001")))
+    assert await cards.summary(["open"]) == expected
