@@ -195,8 +195,8 @@ class ReceiptIssuer:
         if session is None:
             raise SessionReceiptError("the proof of a paid sale has no bill")
 
-        # The proof lacks an advance that came back at once. A toll, a stay and a charge that was
-        # converted without parts have no paid part, but only one bill.
+        # The proof lacks an advance that came back at once. A toll, a stay and a charge of 0.1.0
+        # have no paid part, but only one bill.
         part = sale.part(dialogue)
         kept = part.own_debt + sale.cost if part.paid is None else part.paid
         return replace(session, paid=min(session.paid, kept)), part.own_debt

@@ -24,7 +24,8 @@ from tangleway.settings import read_key, write_key
 KEY_FILE = "kiosk.key"
 
 FINGERPRINT_NOTE = NoteKind("kiosk key", bytes, encoding="bytes")
-"""Journal key of the fingerprint; the first start that finds none saves it."""
+"""Journal key of the fingerprint. A new journal has none, and neither has one of 0.1.0, whose
+conversion does not know the key. The first start saves it."""
 
 
 def require_kiosk_journal(folder: Path) -> None:

@@ -85,7 +85,11 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def has_test_money(self) -> bool:
-        """Whether it was made with a test key. Its page may be the only sign of that."""
+        """Whether it was made with a test key.
+
+        For a payment of 0.10.0 or earlier, only its page may show that. Setting `is_test` for it
+        would change the accounts of months that are closed.
+        """
         return self.is_test or (self.page is not None and self.page.id.startswith("cs_test_"))
 
     @property

@@ -76,7 +76,8 @@ class MemberCharges:
         row = CHARGES.c
         is_refund = row.sale.startswith(f"{charge.sale}/", autoescape=True)
         later = await self._sum(row.refunded, row.member == charge.member, is_refund)
-        return charge.refunded + later  # The purchase's own row may have refunds, too.
+        # 0.2.0 has saved refunds in the purchase's own row, and its month's bill counts them there.
+        return charge.refunded + later
 
     async def close(self, charge: MemberCharge, *, left: int) -> None:
         """Save an ended charge, and lower what the member's others can cost to what is `left`."""

@@ -147,7 +147,8 @@ class LinkedIds:
     async def find(self, token: str) -> str:
         """Return `hash_of` an id. First move its links there if they were made with separators.
 
-        Earlier releases have hashed ids as they were written.
+        0.1.0 has hashed ids as they were written. Only the hash is stored, so such a link cannot
+        be converted until its id is read again.
         """
         id_hash = self.hash_of(token)
         as_written = self._hash(token.strip().upper())
