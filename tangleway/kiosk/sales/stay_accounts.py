@@ -166,7 +166,10 @@ class StayAccounts:
         Later accounts are proved when they are used.
         """
         if id(ledger) not in self._proved:
-            await self._accounts.prove(ledger, await self._kept_numbers())
+            kept = await self._kept_numbers()
+            # A full keyring drops its oldest keys, and running purchases must keep theirs.
+            running = map(self._accounts.tracked_number, self._accounts.wallets)
+            await self._accounts.prove(ledger, [*kept, *running])
             self._proved.add(id(ledger))
 
     async def _kept_numbers(self) -> Sequence[int]:
