@@ -122,6 +122,17 @@ class ParkingOffers:
             present_s=PRESENT_KEPT_S if self._site.access.has_car(bay.name) else 0,
         )
 
+    def terms_when_free(self, memory: DialogueState, call: Cfp, bay: str) -> Terms | None:
+        """Return what a buyer would be offered for a bay that is taken now, if anything."""
+        public = self._billing.tariff_for(call, self._billing.arrival_time(call.needs.arrival_us))
+        tariff = self._site.prices.tariff_for(
+            memory.partner, call, public=public, place=bay, places=self._site.car_park.bays.values()
+        )
+        if isinstance(tariff, Refusal):
+            return None
+        terms = self._new_terms(memory, call.needs, place=bay, tariff=tariff, counter=None)
+        return terms if isinstance(terms, Terms) else None
+
     def revise_counter(
         self, memory: DialogueState, counter: Counter, frames: Sequence[bytes]
     ) -> Counter | Refusal:

@@ -21,6 +21,9 @@ Booths = Annotated[int, msgspec.Meta(ge=1, le=100)]
 CARS_KEPT = 100_000
 """Maximum number of cars whose latest turn is remembered: far more than a scenario can have."""
 
+TOGETHER_S = 60.0
+"""Undecided cars count for each other if they would arrive within this time."""
+
 
 @dataclass(slots=True, eq=False)
 class _Turn:
@@ -50,6 +53,7 @@ class GateQueue:
         turns no longer change."""
         self._coming: list[_Turn] = []  # The turns of cars on their way, by arrival.
         self._turns: dict[bytes, _Turn] = {}
+        self._undecided: dict[bytes, tuple[float, float]] = {}  # Arrival, and end of the enquiry.
 
     def join(self, car: bytes, *, arrival_s: float, now_s: float, vehicle_class: str = "") -> float:
         """Give a car its turn, unless it has one for this arrival, and return its wait.
@@ -57,6 +61,7 @@ class GateQueue:
         Until the car has arrived, others may still get in front of it.
         """
         turn = self._turns.get(car)
+        self._undecided.pop(car, None)
         self._admit_arrivals(now_s)
         if turn is None or turn.arrival_s != arrival_s:
             self._cancel(car, now_s)
@@ -80,6 +85,23 @@ class GateQueue:
         known_s = self._free_after_s(self._position_of(arrival_s)) - arrival_s
         # Cars that have not set off yet may keep the present queue as long as it is.
         return max(0.0, known_s, self._latest_wait_s(now_s))
+
+    def undecided_wait_s(
+        self, car: bytes, *, arrival_s: float, now_s: float, decides_s: float
+    ) -> float:
+        """Record an enquiry, and return the wait that earlier ones add if their cars all come.
+
+        Args:
+            decides_s: The time within which a car joins the queue if it takes this road.
+        """
+        others = {
+            other: (at_s, until_s)
+            for other, (at_s, until_s) in self._undecided.items()
+            if other != car and now_s < until_s
+        }
+        self._undecided = others | {car: (arrival_s, now_s + decides_s)}
+        count = sum(abs(at_s - arrival_s) <= TOGETHER_S for at_s, _ in others.values())
+        return count * self.service_s / self.booths
 
     def _latest_wait_s(self, now_s: float) -> float:
         """Return how long the last car in the present queue still has to wait."""

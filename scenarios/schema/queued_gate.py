@@ -21,6 +21,7 @@ from tangleway.negotiation import Cfp, DialogueState, Opening, Refusal
 from tangleway.runtime import AgentKind, DevicePorts, JournalNotes, Runtime
 from tangleway.runtime.journal.note_kinds import NoteKind
 from vehicle_agent.simulated.roads.road_map import ServiceSeconds
+from vehicle_agent.simulated.roads.tolls import DECIDES_S
 
 _SAVED_TIMES: Any = int | list[int]
 """Its value; releases without booths have saved a single time. [µs since 1970]"""
@@ -99,6 +100,17 @@ class QueuedGateSeller(TollGateSeller):
             return wait_s + self._queue.service_s_of(buyer) if adds_service else wait_s
         arrival_s = now_s + self._ahead_s(call.needs.arrival_us)
         return self._queue.expected_wait_s(buyer, arrival_s=arrival_s, now_s=now_s)
+
+    def undecided_wait_s(self, buyer: bytes, call: Cfp) -> float:
+        if self._queue is None or _named_arrival_s(call) is not None:
+            return 0.0
+        now_s = self._clock.story_s()
+        return self._queue.undecided_wait_s(
+            buyer,
+            arrival_s=now_s + self._ahead_s(call.needs.arrival_us),
+            now_s=now_s,
+            decides_s=DECIDES_S * self._clock.speed,
+        )
 
     async def save_queue(self) -> None:
         if self._queue is None or self._free_us is None:

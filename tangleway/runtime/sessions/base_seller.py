@@ -3,8 +3,9 @@
 # ruff: noqa: B027  (most defaults do nothing)
 
 import asyncio
+import math
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import NamedTuple
 
 from tangleway.negotiation import (
@@ -14,6 +15,7 @@ from tangleway.negotiation import (
     Deferral,
     DialogueEnd,
     DialogueState,
+    Needs,
     Opening,
     Reading,
     Refusal,
@@ -25,6 +27,14 @@ from tangleway.runtime.journal.note_kinds import NoteName
 from tangleway.runtime.places.places import ServicePlace
 from tangleway.runtime.sessions.meter_polling import MeterPace
 from tangleway.runtime.sessions.sale_history import SaleHistory
+
+
+class ExpectedCar(NamedTuple):
+    """A car that is at a place, or may come. Its times count from now. [simulated s]"""
+
+    needs: Needs
+    starts_s: float = 0.0
+    leaves_s: float = math.inf
 
 
 class SeenCar(NamedTuple):
@@ -253,6 +263,20 @@ class BaseSeller(ABC):
         """The places for which cars wait on a list; a free one suits those that get an offer."""
         return ()
 
+    # Forecasts, which only sellers in a scenario send.
+
+    def terms_when_free(self, memory: DialogueState, call: Cfp, place: str) -> Terms | None:
+        """Return what a buyer would be offered at a place that is taken now, if anything."""
+        return None
+
+    def charging_ends_s(self, cars: Mapping[str, ExpectedCar]) -> Mapping[str, float]:
+        """Return the time until each car has its energy or leaves, by place. [simulated s]"""
+        return {}
+
+    def power_for_w(self, place: str, needs: Needs) -> float:
+        """Return the highest power that a car would take at a place. [W]"""
+        return math.inf
+
     # Blocking fees.
 
     async def add_stall(self, terms: Terms, time_s: int) -> int:
@@ -280,6 +304,10 @@ class BaseSeller(ABC):
     def queue_wait_s(self, buyer: bytes, call: Cfp) -> float | None:
         """Return `Propose.wait_ms` for a request, but in seconds; None to omit it."""
         return None
+
+    def undecided_wait_s(self, buyer: bytes, call: Cfp) -> float:
+        """Return `Forecast.undecided_ms` for a request, but in seconds."""
+        return 0.0
 
     async def save_queue(self) -> None:
         """Save the queue before a buyer learns its wait."""

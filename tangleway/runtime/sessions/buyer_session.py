@@ -53,6 +53,7 @@ from tangleway.negotiation import (
     Ended,
     Explanation,
     ExternalEvent,
+    Forecast,
     FrameError,
     Instant,
     Offered,
@@ -179,6 +180,11 @@ class BuyerSession(Session):
     def terms(self) -> Terms:
         """The offered, and later agreed, terms."""
         return self._dialogue.terms
+
+    @property
+    def forecast(self) -> Forecast | None:
+        """The wait and the charging time that the seller expects, if it has named them."""
+        return self._dialogue.forecast
 
     # What the policy calls, in the usual order.
 

@@ -69,6 +69,11 @@ class WaitingList:
     def __contains__(self, buyer: bytes) -> bool:
         return buyer in self._waiters
 
+    def calls_before(self, buyer: bytes) -> list[Cfp]:
+        """Return the requests of the cars that have waited longer than a buyer."""
+        ahead = itertools.takewhile(lambda each: each != buyer, self._waiters)
+        return [self._waiters[each].call for each in ahead]
+
     def is_kept_for_others(self, call: Cfp, terms: Terms) -> bool:
         """Return whether all free places are for cars that have waited longer than a buyer."""
         if not self._may_wait(call, terms.buyer) or self._has_car(terms):

@@ -2,24 +2,28 @@
 
 This happens in *rounds*. In each, the car asks several sellers at once, compares their offers,
 may ask the best seller for a discount, and accepts the best offer within its budget. Between
-rounds it pauses, or waits until a full seller calls it from the waiting list.
+rounds it pauses, or waits until a full seller calls it from the waiting list. A car whose
+best seller is far away first drives towards it, and then begins again.
 """
 
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 from functools import partial
 
 import msgspec
 
+from ledger_core import InputError, RefusedError, UnavailableError
 from tangleway.negotiation import CarDetails, Service
 from tangleway.runtime import Advert, BuyerSession, BuyerSessions, QueuePlaces, Runtime
 from vehicle_agent.budget import Expenses
 from vehicle_agent.errors import LossLimitError, NoAgreementError, NoOfferError, NoSellerError
 from vehicle_agent.simulated.car import Car
-from vehicle_agent.simulated.market.estimates import OfferEstimator
+from vehicle_agent.simulated.market.estimates import RESERVES_AHEAD_S, OfferEstimator
 from vehicle_agent.simulated.market.offer_round import OfferRound, RoundAnswers
 from vehicle_agent.simulated.market.own_strategy import OwnStrategy
 from vehicle_agent.simulated.market.place_wait import PlaceWait
 from vehicle_agent.simulated.market.policy import BuyingPolicy
+from vehicle_agent.simulated.market.postponing import RECHECKS, WAITS, Postponement, Postponements
 from vehicle_agent.simulated.market.request import PurchaseRequest
 from vehicle_agent.simulated.market.retries import RoundRetries
 from vehicle_agent.simulated.market.sellers import SELLERS_ASKED_MAX, NearbySellers
@@ -30,6 +34,10 @@ CABLE_AGE_S = 300
 
 CABLE_AGE_AFTER_DRIVE_S = 30
 """The same after a drive: an older cable is another car's. [real s]"""
+
+RECHECK_PAUSE_S = (0.05, 0.25)
+"""The range of a car's pause while other cars decide. It is random, so that cars which came
+together ask one after the other. [real s]"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +59,7 @@ class Bargaining:
         policy: How the car weighs money, time and distance.
         expenses: Counts the cost of failed agreements as long as their holds are open.
         ways: Weighs the tolls on the way to a seller; None to ignore them.
+        drive_to: Drives the car to a place; None if it only drives with an agreement.
     """
 
     def __init__(
@@ -62,6 +71,7 @@ class Bargaining:
         policy: BuyingPolicy,
         expenses: Expenses | None = None,
         ways: Ways | None = None,
+        drive_to: Callable[[str], Awaitable[None]] | None = None,
     ) -> None:
         self._runtime = runtime
         self._clock = runtime.clock
@@ -69,6 +79,7 @@ class Bargaining:
         self._first_place = car.place
         self._sessions = sessions
         self._policy = policy
+        self._drive_to = drive_to
         self._expenses = expenses or Expenses(runtime.clock)
         self._sellers = NearbySellers(runtime, car, ways)
         self._estimator = OfferEstimator(runtime.clock, car, self._sellers)
@@ -101,13 +112,37 @@ class Bargaining:
         self._broken_off = {}
         self.has_queued = False
         self._seeks_cable = not avoid and request.rest_of is None
-        retries = RoundRetries(self._runtime, self._car, tried=avoid, poor=self.poor_sellers)
-        wait = PlaceWait()
+        postponements = Postponements(
+            self._sellers, self._estimator, self._policy, may_drive=self._drive_to is not None
+        )
+        while True:
+            retries = RoundRetries(self._runtime, self._car, tried=avoid, poor=self.poor_sellers)
+            wait = PlaceWait()
+            try:
+                async with QueuePlaces(self._clock) as queues:
+                    result = await self._ask_in_rounds(
+                        request, retries, queues, wait=wait, postponements=postponements
+                    )
+            finally:
+                self._car.waits += wait.report()
+            if not isinstance(result, Postponement):
+                return result
+            if not await self._approach(result.drives_to):
+                postponements.approaches_left = 0
+
+    async def _approach(self, place: str) -> bool:
+        """Drive towards a seller; return whether that was possible."""
+        assert self._drive_to is not None, "only then does a car approach"
+        doing = self._car.doing
+        activity = self._car.activity
         try:
-            async with QueuePlaces(self._clock) as queues:
-                return await self._ask_in_rounds(request, retries, queues, wait=wait)
+            await self._drive_to(place)
+        except (InputError, RefusedError, UnavailableError) as error:
+            self._runtime.log.info("cannot reach a seller", reason=str(error))
+            return False
         finally:
-            self._car.waits += wait.report()
+            self._car.report(doing, activity)
+        return True
 
     async def _ask_in_rounds(
         self,
@@ -116,7 +151,9 @@ class Bargaining:
         queues: QueuePlaces,
         *,
         wait: PlaceWait,
-    ) -> Bargain | None:
+        postponements: Postponements,
+    ) -> Bargain | Postponement | None:
+        """Ask from where the car is, until it agrees, gives up or has to drive nearer."""
         while True:
             sellers = await self._sellers.find(
                 request, avoid=retries.avoid, excluded=self._broken_off
@@ -127,12 +164,19 @@ class Bargaining:
             wait.extend(self._clock.story_s())
             current = await self._ask(request.after_waiting(self._clock), sellers, queues)
             await current.compare()
-            if self._strategy is None:
-                await current.counter()
-                accepted = await current.accept()
+            later = postponements.decide(current, patience_s=retries.patience_left_s(request))
+            accepted = None
+            if later is None:
+                accepted = await self._bargain(current)
             else:
-                accepted = await self._strategy.counter_and_accept(current)
-            await self._end_round(current, accepted)
+                await current.end(None, reason=later.reason)
+                self._latest_round = current
+                if later is RECHECKS:
+                    await self._clock.sleep(self._runtime.random.uniform(*RECHECK_PAUSE_S))
+                    continue
+                if later is not WAITS:
+                    return later
+                wait.is_certain |= current.answers.has_no_room
 
             answers = current.answers
             if accepted is not None:
@@ -151,6 +195,16 @@ class Bargaining:
                 await queues.wait_for_turn(pause_s)
             finally:
                 wait.extend(self._clock.story_s())
+
+    async def _bargain(self, current: OfferRound) -> BuyerSession | None:
+        """Negotiate a round's offers, end the round, and return its agreement if it has one."""
+        if self._strategy is None:
+            await current.counter()
+            accepted = await current.accept()
+        else:
+            accepted = await self._strategy.counter_and_accept(current)
+        await self._end_round(current, accepted)
+        return accepted
 
     async def _ask(
         self, request: PurchaseRequest, sellers: list[Advert], queues: QueuePlaces
@@ -171,6 +225,7 @@ class Bargaining:
             refusals=self._sessions.refusals,
             refusal_details=self._sessions.refusal_details,
             unanswered=self._sessions.unanswered,
+            forecasts=self._sessions.forecasts,
         )
         return OfferRound(
             request,
@@ -193,6 +248,8 @@ class Bargaining:
         if request.service is Service.ITEM and any(each.details.get("queues") for each in adverts):
             car = CarDetails(queues=True)
             self.has_queued = True
+        elif car is not None and self._has_choice(adverts):
+            car = msgspec.structs.replace(car, wants_forecast=True)
         return await self._sessions.call(
             request.service,
             needs,
@@ -203,6 +260,11 @@ class Bargaining:
             queues=queues,
             needs_at=partial(self._estimator.needs_at, replace(request, needs=needs)),
         )
+
+    def _has_choice(self, adverts: list[Advert]) -> bool:
+        """Return whether a forecast can change where the car goes, or where it waits."""
+        ways = map(self._sellers.way_to, adverts)
+        return len(adverts) > 1 or any(way.route.duration_s > RESERVES_AHEAD_S for way in ways)
 
     async def _call_for_cable(
         self, request: PurchaseRequest, adverts: list[Advert]

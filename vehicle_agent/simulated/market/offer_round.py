@@ -3,12 +3,12 @@
 import asyncio
 import contextlib
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import msgspec
 
 from ledger_core import InputError
-from tangleway.negotiation import DialogueEnd, Phase, Service, Tariff
+from tangleway.negotiation import DialogueEnd, Forecast, Phase, Service, Tariff
 from tangleway.negotiation.messages import ReasonDetail
 from tangleway.runtime import Advert, BuyerSession, Runtime
 from vehicle_agent.budget import DAILY_LOSS_MAX, Expenses
@@ -22,6 +22,7 @@ from vehicle_agent.simulated.market.policy import (
     choose,
     counter_offer,
     is_acceptable,
+    is_late,
     score_of,
 )
 from vehicle_agent.simulated.market.request import PurchaseRequest
@@ -57,11 +58,19 @@ class RoundAnswers:
     refusal_details: dict[str, ReasonDetail]
     unanswered: int
     """The number of silent sellers."""
+    forecasts: dict[str, Forecast] = field(default_factory=dict)
+    """What full sellers expect, by name."""
 
     @property
     def is_a_seller_full(self) -> bool:
         """Whether a seller has answered that it cannot make an offer now."""
         return len(self.refusals) > self.unanswered
+
+    @property
+    def has_no_room(self) -> bool:
+        """Whether a seller's places are really taken, and not just on offer to other cars."""
+        details = map(self.refusal_details.get, self.forecasts)
+        return any(detail is not ReasonDetail.OTHERS_FIRST for detail in details)
 
 
 class OfferRound:
@@ -138,11 +147,12 @@ class OfferRound:
         if not offers:
             return
 
-        def rank(session: BuyerSession) -> tuple[bool, float, str]:
-            """Sort acceptable offers first, then by score; the seller's name breaks ties."""
+        def rank(session: BuyerSession) -> tuple[bool, bool, float, str]:
+            """Sort acceptable and timely offers first, then by score and the seller's name."""
             offer = offers[session]
             is_unacceptable = not is_acceptable(offer, conditions)
-            return is_unacceptable, score_of(offer, self._policy, conditions), offer.seller
+            score = score_of(offer, self._policy, conditions)
+            return is_unacceptable, is_late(offer, conditions), score, offer.seller
 
         favourite = min(offers, key=rank)
 
@@ -189,12 +199,12 @@ class OfferRound:
             del offers[session]
         return None
 
-    async def end(self, accepted: BuyerSession | None) -> None:
+    async def end(self, accepted: BuyerSession | None, *, reason: str = "") -> None:
         """End all negotiations except the accepted one, and record why each has ended."""
         if accepted is not None and self._runtime.telemetry.tells_messages:
             self._publish_choice(accepted)
 
-        reason = "another offer was better" if accepted else self.request.above_budget
+        reason = reason or ("another offer was better" if accepted else self.request.above_budget)
         for session, advert in self.answers.offered.items():
             if session is not accepted:
                 await session.withdraw(self.objection(session) or reason)
@@ -249,7 +259,9 @@ class OfferRound:
         request = self.request
         self._objections.pop(session, None)
         try:
-            offer, stake = self._estimator.estimate(advert, session.terms, request)
+            offer, stake = self._estimator.estimate(
+                advert, session.terms, request, forecast=session.forecast
+            )
             self._expenses.check_risk(session.terms.seller, stake, is_trial=request.is_trial)
         except LossLimitError as error:
             if request.service is Service.ITEM and not is_acceptable(offer, request.conditions):

@@ -10,6 +10,7 @@ from tangleway.runtime import Advert, Runtime
 from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.market.offer_round import OfferRound
 from vehicle_agent.simulated.market.patience import QUEUE_S, Patience
+from vehicle_agent.simulated.market.request import PurchaseRequest
 
 RETRIED = frozenset({Cause.ASK_AGAIN, Cause.FULL, Cause.IN_USE, Cause.INTERRUPTED, Cause.RESERVED})
 """The causes of refusals after which a new negotiation with the same seller may succeed."""
@@ -81,6 +82,16 @@ class RoundRetries:
             left_s = min(left_s, SECOND_LOOK_S)
         return min(pause_s, left_s / self._clock.speed)
 
+    def patience_left_s(self, request: PurchaseRequest) -> float:
+        """Return how much longer the driver would wait for a full seller. [simulated s]"""
+        return min(self._queues_until_s(request), request.leaves_s) - self._clock.story_s()
+
+    def _queues_until_s(self, request: PurchaseRequest) -> float:
+        queue_s = self._car.patience_s
+        if queue_s is None:
+            queue_s = QUEUE_S * self._clock.speed
+        return max(request.waits_until_s, self._patience.began_s + queue_s)
+
     def _waits_until_s(self, ended: OfferRound) -> float:
         """Return until when the driver waits after a round. [simulated s]"""
         request = ended.request
@@ -92,10 +103,7 @@ class RoundRetries:
             outage_s = request.outage_s * self._clock.speed
             return max(request.waits_until_s, patience.retried_at_s + outage_s)
         if answers.is_a_seller_full:
-            queue_s = self._car.patience_s
-            if queue_s is None:
-                queue_s = QUEUE_S * self._clock.speed
-            return max(request.waits_until_s, patience.began_s + queue_s)
+            return self._queues_until_s(request)
 
         # A seller that had an acceptable offer before is waited for, even if others make offers.
         awaits_offer = not ended.bidders or self._tried - ended.bidders

@@ -142,6 +142,9 @@ class NearbySellers:
         chosen = self._chosen_ways.get((origin, destination))
         return chosen or Way(self._usual_route(origin, destination))
 
+    def way_to(self, advert: Advert) -> Way:
+        return self.way(self._car.place, self.place_of(advert))
+
     def _usual_route(self, origin: str, destination: str) -> Route:
         if self._ways is None:
             return self._car.roads.route(origin, destination)
@@ -166,7 +169,7 @@ class NearbySellers:
 
     def latest_arrival_us(self, adverts: list[Advert]) -> int:
         """Return when the car can be at the farthest seller. [µs since the Unix epoch]"""
-        ways = [self.way(self._car.place, self.place_of(each)) for each in adverts]
+        ways = [self.way_to(each) for each in adverts]
         drive_s = max((way.duration_s for way in ways), default=0.0)
         clock = self._clock
         return clock.now_us() + round(drive_s / clock.speed * US_PER_S)

@@ -102,6 +102,12 @@ class ParkStep:
         has_parked = any(each.bill.usage.stay_s or each.has_left for each in visit.agreements)
         check_delivery(visit, has_delivered=has_parked)
 
+    async def wait_for_driver(self, step: Park, *, began_s: float) -> None:
+        """After a failure, let the next step wait until the planned stay is over."""
+        if self._progress.now.step + 1 != len(self._context.settings.steps):
+            until_s = self._progress.now.until_s or began_s + step.duration_s
+            await self._clock.sleep_story(until_s + step.overstay_s - self._clock.story_s())
+
     def _booked_until_s(self, step: Park) -> float:
         """Return when a stay ends; if its start is not saved, it starts now. [simulated s]"""
         if self._progress.now.until_s:
