@@ -18,6 +18,8 @@ class AlertLog:
 
     def __init__(self) -> None:
         self._texts: dict[tuple[str, str], str] = {}
+        self.summary = ""
+        """A last sentence about the whole run; empty if there is none."""
 
     def add(self, agent: str, alerts: Mapping[str, str]) -> None:
         """Record an agent's present alerts, which are sentences by their subject."""
@@ -30,7 +32,8 @@ class AlertLog:
         agents: defaultdict[str, set[str]] = defaultdict(set)
         for (agent, _), text in self._texts.items():
             agents[text].add(agent)
-        return tuple(f"{_listed(sorted(names))}: {text}" for text, names in agents.items())
+        named = tuple(f"{_listed(sorted(names))}: {text}" for text, names in agents.items())
+        return (*named, self.summary) if self.summary else named
 
 
 def in_scenario_terms(alerts: Mapping[str, str], scenario: Scenario) -> Mapping[str, str]:
