@@ -11,6 +11,7 @@ from charger_agent import ChargerSettings
 from charger_agent.settings import SURPLUS
 from ledger_core import Currency, InputError, using_currency
 from scenarios.schema.change_table import ChangeTable
+from scenarios.departures.model_warnings import departure_warnings
 from scenarios.schema.default_warnings import default_warnings
 from scenarios.schema.document import Scenario
 from scenarios.schema.ignored_keys import (
@@ -47,6 +48,7 @@ def scenario_warnings(scenario: Scenario, table: Mapping[str, Any]) -> tuple[str
             *scenario_unit_warnings(scenario, written, table=plain),
             *series_warnings(scenario, table, clock_zone(plain)),
             *default_warnings(scenario, written),
+            *departure_warnings(scenario),
             *_zone_warnings(scenario, written),
             *_passed_warnings(spell_times(plain_values(agents))),
             *_device_warnings(scenario, written),

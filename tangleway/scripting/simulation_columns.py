@@ -19,7 +19,7 @@ SIMULATION_COLUMNS: Mapping[str, Mapping[str, type]] = {
         **dict.fromkeys(("wanted_kwh", "kwh", "charge_percent", "paid"), float),
         "late": bool,
         "reason": str,
-        **dict.fromkeys(("km", "sold_kwh", "earned", "delay_h"), float),
+        **dict.fromkeys(("km", "sold_kwh", "earned", "delay_h", "schedule_delay_h"), float),
     },
     "skipped": {"vehicle": str, "step": int, "kind": str, "hour": float, "reason": str},
     "negotiations": {

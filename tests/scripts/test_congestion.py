@@ -133,11 +133,15 @@ def test_wait_at_a_congested_gate_levels_off_at_the_extra_time_of_the_detour():
     assert wait_s == pytest.approx(RING_S - BRIDGE_S, rel=0.15)
 
 
-@pytest.mark.parametrize("policy", ["fastest", "balanced"])
-def test_route_choice_counts_the_wait_at_a_toll_gate_as_travel_time(policy):
+@pytest.mark.parametrize(("policy", "crossing"), [("fastest", 2), ("balanced", 5)])
+def test_route_choice_counts_the_wait_at_a_toll_gate_as_travel_time(policy, crossing):
+    """The ring takes 360 s longer. For `balanced`, its 5 km more are worth another 900 s."""
     town = bridge([0] * 8 + [200], service_s=300, has_ring=True, price="0", car={"policy": policy})
 
-    assert [round(step["km"]) for step in tw.simulate(town).steps] == [5] * 8 + [10]
+    kilometres = [round(step["km"]) for step in tw.simulate(town).steps]
+
+    assert sorted(kilometres[:8]) == [5] * crossing + [10] * (8 - crossing)
+    assert kilometres[8] == 10
 
 
 def test_price_function_receives_the_current_queue_wait():

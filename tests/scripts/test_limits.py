@@ -120,8 +120,8 @@ def test_repeatedly_refused_step_is_retried_with_backoff_and_named_first_in_the_
 
 
 def test_error_names_the_budget_if_a_function_repeats_an_unaffordable_parking_step():
-    park = {"step": "park", "duration_s": "1 h", "budget": "0.50"}
-    hourly = {"tariff": {"elements": [{"kind": "time", "price": "2"}]}}
+    park = {"step": "park", "duration_s": "2 min", "budget": "0.50"}
+    hourly = {"tariff": {"elements": [{"kind": "time", "price": "20"}]}}
     kerb = {"name": "kerb", "place": "yard", "bays": 1, "pricing": hourly}
     scenario = town({"itinerary": lambda _: park}, charger=[], car_park=[kerb], time_limit_s=30)
 

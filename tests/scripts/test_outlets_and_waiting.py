@@ -68,7 +68,7 @@ def test_car_gets_the_slowest_outlet_that_meets_its_departure_time(vans, site, r
 
 def test_a_declined_offer_does_not_keep_the_fast_outlet_from_the_next_car():
     first = van(policy="cheapest", step={"leaves_s": None})
-    taxi = van("taxi", starts_s="08:05", step={"leaves_s": None})
+    taxi = van("taxi", starts_s="08:05", patience_s=0, step={"leaves_s": None})
     town = depot(first, taxi, outlets=outlets(11, 50))
     town["charger"] += depot(name="cheap", outlets=1, pricing=pricing(kwh="0.10"))["charger"]
 
@@ -120,12 +120,16 @@ def test_warning_names_what_took_the_power_if_a_deferred_charge_ends_short(vans,
     ("prices", "leaves", "kwh"),
     [({}, "15:00", 22), (CHEAP_LATE, "09:00", 11), (CHEAP_LATE, "19:00", 22)],
 )
-def test_no_warning_if_a_car_is_fully_charged_or_its_charge_was_not_deferred(prices, leaves, kwh):
+def test_site_is_not_blamed_if_a_car_is_fully_charged_or_its_charge_was_not_deferred(
+    prices, leaves, kwh
+):
     town = depot(van(step={"leaves_s": leaves}), pricing=pricing(**prices), **WAKING_BUILDING)
 
     run = tw.simulate(town)
 
-    assert (run.steps[0]["kwh"], run.warnings) == (pytest.approx(kwh, abs=0.1), ())
+    assert run.steps[0]["kwh"] == pytest.approx(kwh, abs=0.1)
+    assert not [each for each in run.warnings if each.startswith("van: ")]
+    assert len(run.warnings) == (0 if kwh == 22 else 1)
 
 
 def test_queued_car_charges_fully_at_night_if_it_leaves_before_solar_power_is_available():

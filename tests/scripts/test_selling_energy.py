@@ -10,7 +10,7 @@ import pytest
 import tangleway as tw
 from charger_agent.power.buy_back import FED_NOTE, BuyBack
 from tangleway.cli.example import examples_folder
-from tests.support.depot import depot, meter, outlets, pricing
+from tests.support.depot import agents_warnings, depot, meter, outlets, pricing
 from tests.support.shares import slow_after
 from vehicle_agent.battery import Battery
 from vehicle_agent.simulated.car import Car
@@ -217,7 +217,7 @@ def test_setpoints_whose_net_flow_fits_apply_once_the_site_limit_is_raised():
     run = buffered(30_000, -10_000, site_power_w="30 kW")
 
     assert [each.steps[1]["kwh"] for each in (cut, run)] == pytest.approx([20, 30], abs=0.1)
-    assert run.warnings == ()
+    assert agents_warnings(run) == []
     assert max(each["kw"] for each in run.power) == pytest.approx(20, abs=0.1)
 
 
@@ -225,7 +225,7 @@ def test_setpoints_whose_net_flow_fits_apply_once_the_site_limit_is_raised():
 def test_warning_about_export_offsetting_import_is_omitted_if_offsetting_would_not_matter(
     visitor_w, battery_w
 ):
-    assert buffered(visitor_w, battery_w).warnings == ()
+    assert agents_warnings(buffered(visitor_w, battery_w)) == []
 
 
 def test_site_pays_the_car_for_each_kwh_before_it_takes_the_next(monkeypatch):
@@ -291,7 +291,7 @@ def test_car_that_cannot_reach_a_charger_gets_no_warning_that_nobody_buys_its_en
     run = tw.simulate(scenario)
 
     assert "its battery is too low" in run.steps[0]["reason"]
-    assert run.warnings == ()
+    assert agents_warnings(run) == []
 
 
 def test_selling_without_a_departure_time_is_refused():

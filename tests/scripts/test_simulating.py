@@ -184,7 +184,7 @@ async def test_simulate_works_inside_an_event_loop_and_prints_nothing(capfd):
 @pytest.mark.parametrize(
     ("name", "printed"),
     [
-        ("price_sweep", "0.30,5,"),
+        ("price_sweep", "0.30,6,"),
         ("busy_price", "kWh at 0.33"),
         ("grid_town", "16 sales, 0 steps given up"),
     ],

@@ -37,3 +37,8 @@ def depot(*vans, begins_at="08:00", **keys):
 def read(table):
     """Return the scenario and its warnings without running it."""
     return checked_scenario(table, seed=None, name_of=str)
+
+
+def agents_warnings(run):
+    """Return a run's warnings without its count of the cars that left short or gave up."""
+    return [each for each in run.warnings if not each.startswith("not all cars kept their plans")]

@@ -127,6 +127,7 @@ class Bargaining:
                 self._car.waits += wait.report()
             if not isinstance(result, Postponement):
                 return result
+            postponements.waited_s += wait.until_s - (wait.from_s or 0)
             if not await self._approach(result.drives_to):
                 postponements.approaches_left = 0
 

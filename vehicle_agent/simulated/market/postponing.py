@@ -67,6 +67,8 @@ class Postponements:
         self._estimator = estimator
         self._policy = policy
         self.approaches_left = APPROACHES_MAX if may_drive else 0
+        self.waited_s = 0.0
+        """How long the car has waited before its latest approach. [simulated s]"""
         self._rechecks_left = RECHECKS_MAX
 
     def decide(self, current: OfferRound, *, patience_s: float) -> Postponement | None:
@@ -77,7 +79,7 @@ class Postponements:
         """
         if not current.request.service.on_hold:  # An item is not kept for long.
             return None
-        options = self._offered(current) + self._awaited(current, patience_s)
+        options = self._offered(current) + self._awaited(current, patience_s - self.waited_s)
         if not options:  # It waits for whichever seller has room first.
             answers = current.answers
             is_full = answers.is_a_seller_full and not answers.offered
