@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import numpy as np
 from msgspec import structs
+from numpy.typing import ArrayLike
 
 from ledger_core.units import S_PER_MINUTE
 from scenarios.departures.assignment import Choices, Floats, assign
@@ -152,7 +153,7 @@ class _PlanningPass:
         A negative turn stands for its best route without a queue.
         """
         count = len(self._town.drives)
-        parts = []
+        parts: list[tuple[ArrayLike, ArrayLike, ArrayLike]] = []
         if free := _without_queue(drive):
             parts.append(([-1 - number], [self._alone(drive, free)[0]], [0]))
         for index, route in enumerate(drive.routes):
@@ -163,8 +164,8 @@ class _PlanningPass:
             first = self._turn_from(queue.gate, first_s + queue.after_s)
             turns = np.arange(first, self._turn_from(queue.gate, last_s + queue.after_s) + count)
             turns = np.setdiff1d(turns, taken)
-            times_s = self._time_of(first) - queue.after_s
-            times_s += (turns - first) * self._town.turns_s[queue.gate]
+            later_s = (turns - first).astype(np.float64) * self._town.turns_s[queue.gate]
+            times_s = later_s + self._time_of(first) - queue.after_s
             # For a turn after its window, the car must wait in the queue.
             leaves_s = np.minimum(times_s, last_s)
             costs_s = self._travel_costs_s(drive, route, times_s) + times_s - leaves_s

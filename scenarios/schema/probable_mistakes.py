@@ -10,8 +10,8 @@ import msgspec
 from charger_agent import ChargerSettings
 from charger_agent.settings import SURPLUS
 from ledger_core import Currency, InputError, using_currency
-from scenarios.schema.change_table import ChangeTable
 from scenarios.departures.model_warnings import departure_warnings
+from scenarios.schema.change_table import ChangeTable
 from scenarios.schema.default_warnings import default_warnings
 from scenarios.schema.document import Scenario
 from scenarios.schema.ignored_keys import (
