@@ -39,6 +39,7 @@ class ProcessLock:
     """
 
     def __init__(self, path: Path) -> None:
+        self.path = path
         with ExitStack() as stack:
             file = os.open(path, os.O_RDWR | os.O_CREAT, 0o644)
             stack.callback(os.close, file)

@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from ledger_core import CheckFailedError, InputError, KeyPair, Receipt, parse_records
+from tangleway.basics.saved_copies import refuse_if_replaced
 from tangleway.negotiation import SessionReceipt
 from tangleway.settings import KeyFileError, read_key
 
@@ -112,6 +113,7 @@ def require_journal(journal: Path, *, although: str) -> None:
     Raises:
         MissingFileError: The journal is missing, and has no marker.
     """
+    refuse_if_replaced(journal)
     if is_journal_missing(journal):
         empty = f"is empty (was it copied without {journal.name}-wal?)"
         refuse_unless_gone(

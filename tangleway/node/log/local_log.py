@@ -22,7 +22,7 @@ import shutil
 import sqlite3
 import threading
 from asyncio import sleep
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 
@@ -146,6 +146,8 @@ class LocalLog(DatabaseLog):
         dialect = database.engine.dialect
         self._insert_batch = str(insert(BATCH).compile(dialect=dialect))
         self._insert_payload = str(insert(PAYLOAD).compile(dialect=dialect))
+        self.check_file: Callable[[], None] = lambda: None
+        """Raises a `FileReplacedError` if the open file is no longer at its path."""
 
     @property
     def connection(self) -> sqlite3.Connection:
@@ -170,6 +172,7 @@ class LocalLog(DatabaseLog):
                 if entry.payloads:
                     self._driver.executemany(self._insert_payload, entry.payloads)
             self._driver.commit()
+            self.check_file()
             self._written_ahead.add_transaction(sum(_size_of(entry) for entry, _ in chained))
         except sqlite3.Error as error:
             raise self._writing_error(error) from error

@@ -12,13 +12,18 @@ from hashlib import shake_128
 from pathlib import Path
 from typing import Self
 
+from tangleway.basics.held_files import HeldFiles
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
+from tangleway.basics.saved_copies import refuse_if_replaced
 from tangleway.basics.whole_files import write_whole
 from tangleway.node.errors import DataInUseError, LogDamagedError, LogWriteError
 
 UNFINISHED = "unfinished"
 """Name of the file that marks a directory with an unfinished import; the other files there are
 ignored."""
+
+LOG = "log.sqlite"
+CHECKPOINTS = "checkpoints.sqlite"
 
 HOME_IS = "home.is"
 
@@ -64,6 +69,9 @@ class DataDirectory:
                 f"{path} is used by another node (process {error.process_id}); "
                 "stop that one or name another directory."
             ) from error
+        self.files = HeldFiles()
+        """The files whose loss stops a node or validator."""
+        self.files.add_lock(self._lock.path)
 
     @property
     def is_copy(self) -> bool:
@@ -199,12 +207,12 @@ class DataDirectory:
     @property
     def log(self) -> Path:
         """The database of the log."""
-        return self.path / "log.sqlite"
+        return self.path / LOG
 
     @property
     def checkpoints(self) -> Path:
         """The database of signed checkpoints."""
-        return self.path / "checkpoints.sqlite"
+        return self.path / CHECKPOINTS
 
     @property
     def index(self) -> Path:
@@ -227,6 +235,7 @@ class DataDirectory:
 
     def close(self) -> None:
         """Release the directory's lock."""
+        self.files.close()
         self._lock.close()
 
     def __enter__(self) -> Self:
@@ -234,6 +243,16 @@ class DataDirectory:
 
     def __exit__(self, *reason: object) -> None:
         self.close()
+
+
+def refuse_replaced_ledger(path: Path) -> None:
+    """Refuse a data directory whose files were deleted or replaced while a program used them.
+
+    Raises:
+        SavedCopyError: That program has saved other data than the directory has.
+    """
+    for name in (LOG, CHECKPOINTS):
+        refuse_if_replaced(path / name)
 
 
 def check_finished(path: Path) -> None:

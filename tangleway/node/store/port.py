@@ -43,6 +43,9 @@ class Stores(ABC):
         """Return the ledger's copy mark, for the node with this data directory."""
         return CopyMark(directory)
 
+    def watch_files(self) -> None:  # noqa: B027 (a server has no files here)
+        """Add the open files to those whose loss stops the program."""
+
     def serve(self) -> None:  # noqa: B027 (files need nothing)
         """Mark that the node now answers requests."""
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from ledger_core import Note
+from tangleway.basics.saved_copies import accept_database
 from tangleway.node.cosigning import CheckpointRole, CheckpointStore, notes_in_file
 from tangleway.node.errors import (
     CheckpointDamagedError,
@@ -47,6 +48,14 @@ class FileStores(Stores):
         except BaseException:
             log.close()
             raise
+        self._local_log = log
+
+    def watch_files(self) -> None:
+        directory = self._directory
+        for path in (directory.log, directory.checkpoints):
+            accept_database(path)
+        self._local_log.check_file = directory.files.add_database(directory.log).check
+        directory.files.add_database(directory.checkpoints)
 
     def open_index(self) -> Index:
         """Open the look-up indexes; the caller closes them.

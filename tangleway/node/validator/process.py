@@ -40,7 +40,14 @@ from tangleway.node.process import (
 )
 from tangleway.node.settings import ValidatorSettings
 from tangleway.node.snapshots import Pruner, SnapshotFolder, SnapshotManager, SnapshotSigner
-from tangleway.node.store import DataDirectory, close_state, open_state, open_stores, read_genesis
+from tangleway.node.store import (
+    DataDirectory,
+    close_state,
+    open_state,
+    open_stores,
+    read_genesis,
+    refuse_replaced_ledger,
+)
 from tangleway.node.validator.follow import Follower, follow_forever, follow_until_alarm
 from tangleway.node.validator.joining import join_from_snapshot, prove_old_parents
 from tangleway.node.validator.judge import LedgerJudge
@@ -113,6 +120,7 @@ class _Validator:
     async def _lock_and_follow(self) -> None:
         """Lock the data directory, choose the signature engine, and follow the node forever."""
         with ExitStack() as process_stack:
+            refuse_replaced_ledger(Path(self.settings.data))
             directory = process_stack.enter_context(DataDirectory(Path(self.settings.data)))
             directory.keep_reserve(budget_bytes=self.settings.prune.budget_bytes)
             clock = LedgerClock(note=ClockNote(directory.path / "clock"))
@@ -138,7 +146,8 @@ class _Validator:
                         self._raise_alarm,
                     )
 
-            await clock.watch(follow_forever(watch))
+            async with directory.files.watching(asyncio.sleep):
+                await clock.watch(follow_forever(watch))
 
     async def _open_judge(
         self, directory: DataDirectory, stack: ExitStack, *, clock: LedgerClock
@@ -147,6 +156,7 @@ class _Validator:
         settings = self.settings
         schema = f"{settings.network}_{settings.name}"
         stores = stack.enter_context(open_stores(directory, settings.store, schema=schema))
+        stores.watch_files()
 
         snapshots = self._snapshot_manager(directory)
         if settings.join == "snapshot" and not stores.log.size:

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 
 from ledger_core import TanglewayError, UnavailableError
 from tangleway.basics.connections import listen_advice
+from tangleway.basics.held_files import HeldFiles
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.basics.service_manager import report_started
 from tangleway.operations.folders.in_use import is_journal_in_use
@@ -40,13 +41,15 @@ from tangleway.runtime import (
     local_broker,
 )
 
+LOCK = "lock"
+
 
 def lock_site(site: PartSettings) -> ProcessLock:
     """Create the site's folders, and keep a second copy of it from starting."""
     for folder in (site.layout.data, site.layout.run_folder, site.layout.data / "logs"):
         folder.mkdir(mode=0o700, exist_ok=True)
     try:
-        lock = ProcessLock(site.layout.run_folder / "lock")
+        lock = ProcessLock(site.layout.run_folder / LOCK)
     except LockHeldError as error:
         raise UnavailableError(f"{site.common.name} is running already: stop it first") from error
 
@@ -114,6 +117,8 @@ class SiteRunner:
 
     async def _serve(self, running: AsyncExitStack) -> None:
         """Start everything, and leave it on a stack that stops it in the reverse order."""
+        files = HeldFiles()
+        files.add_lock(self._site.layout.run_folder / LOCK)
         await running.enter_async_context(self._watch.open())
         await self._watch.wait_for_space()
         check_stored_data(self._site, is_thorough=False)
@@ -162,10 +167,8 @@ class SiteRunner:
         )
         self._watch.money = money
         self._watch.is_starting = False
-        if money:
-            await money.keep()
-        else:
-            await asyncio.Event().wait()  # Until a signal cancels this task.
+        async with files.watching(SystemClock().sleep):
+            await (money.keep() if money else asyncio.Event().wait())  # Until a signal cancels it.
 
     async def _start_broker(self, running: AsyncExitStack) -> None:
         """Start a broker, unless the site's file names one that somebody else runs."""

@@ -4,8 +4,9 @@ from pathlib import Path
 
 from ledger_core import DamagedError
 from tangleway.basics.add_ons import load_add_on
+from tangleway.basics.saved_copies import refuse_if_replaced
 from tangleway.node import audit
-from tangleway.node.store import has_ledger
+from tangleway.node.store import has_ledger, refuse_replaced_ledger
 from tangleway.operations.folders.site_folder import LEDGER, NODE_KEY
 from tangleway.operations.sites import local_ledger
 from tangleway.operations.sites.earlier_data import book_of, journals_of
@@ -24,11 +25,15 @@ def check_stored_data(site: PartSettings, *, is_thorough: bool) -> None:
 
     Raises:
         MissingFileError: A key or a journal is lost.
+        SavedCopyError: A file was deleted or replaced while the site ran.
         KeyFileError: A key is damaged.
         DamagedError: Another file is.
         JournalVersionError: A newer program has written a journal.
     """
+    refuse_replaced_ledger(site.layout.data / LEDGER)
+    refuse_if_replaced(book_of(site).file)
     for journal in journals_of(site):
+        refuse_if_replaced(journal)
         if not is_journal_missing(journal):
             check_journal_file(journal, is_thorough=is_thorough)
     book_of(site).check_file(is_thorough=is_thorough)

@@ -24,6 +24,7 @@ from sqlalchemy.pool import QueuePool
 from sqlmodel import Field, SQLModel, create_engine
 
 from ledger_core import InputError, UnavailableError
+from tangleway.basics.held_files import FileReplacedError
 from tangleway.basics.private_files import make_private
 from tangleway.runtime.bulk_reading import sqlite_of
 from tangleway.upgrades.books import (
@@ -164,6 +165,10 @@ class BookDatabase:
                 self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
                 make_private(self._file)
             if (inode := self._file.stat().st_ino) != self._inode:
+                if may_write and self._inode:  # An older book would repeat its numbers.
+                    raise FileReplacedError(
+                        f"{self._file} was replaced while it was in use: start the program again"
+                    )
                 self.close()
                 self._inode = inode
             with self._engine.begin() as connection:

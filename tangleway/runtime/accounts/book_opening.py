@@ -10,6 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from ledger_core import TanglewayError
+from tangleway.basics.held_files import HeldFiles
+from tangleway.basics.saved_copies import accept_database, refuse_if_replaced
 from tangleway.records import RecordSettings, TaxSettings
 from tangleway.runtime.accounts.receipt_book import ReceiptBook
 from tangleway.runtime.clock import Clock
@@ -45,6 +47,7 @@ def require_book(book: ReceiptBook, noted: Sequence[ReceiptBook]) -> None:
     Raises:
         MissingFileError: One of the `noted` books is lost, and the owner has not confirmed that.
     """
+    refuse_if_replaced(book.file)
     for lost in () if book.exists() else _lost_paths(noted):
         refuse_unless_gone(
             lost,
@@ -81,15 +84,18 @@ async def open_book(
     file: Path,
     receipts: Path,
     clock: Clock,
+    files: HeldFiles | None = None,
 ) -> None:
     """Prepare a program's book like `join_books`, and name it in the program's journal.
 
     Args:
         file: The journal's file.
         receipts: The program's own folder of receipts.
+        files: The program's watched files, which the book joins.
     """
 
     def prepare() -> str:
+        accept_database(book.file)
         join_books(book, noted=noted_books([file]), folders=[receipts], now_us=now_us)
         book.note_start(seller, now_us=now_us, earlier=earlier)
         return os.path.relpath(book.file.parent, file.parent)
@@ -98,6 +104,8 @@ async def open_book(
     now_us = clock.now_us()
     earlier = await periods.get("") or []
     folder = await asyncio.to_thread(prepare)
+    if files is not None:
+        files.add_database(book.file)
     await periods.set("", list(await asyncio.to_thread(book.tax_periods)))
     await journal.note(BOOK_NOTE.name, os.fsencode(folder))
     if not await journal.notes(FIRST_START_NOTE):

@@ -48,7 +48,9 @@ from sqlalchemy.pool import NullPool
 from sqlmodel import create_engine
 
 from tangleway.basics.heartbeat import reporting_conversion
+from tangleway.basics.held_files import FileReplacedError
 from tangleway.basics.private_files import make_private, narrow
+from tangleway.basics.saved_copies import LOG_ENDINGS
 from tangleway.negotiation import State
 from tangleway.runtime.bulk_reading import rows_at_once, sqlite_of
 from tangleway.runtime.clock import SystemClock
@@ -120,9 +122,6 @@ CHECK_DELAY_MAX_S = 60.0
 FORGOTTEN_AT_ONCE = 20
 """Maximum number of dialogues that are deleted in one transaction. So a sale never has to wait
 longer than about twenty milliseconds to be saved, and the write-ahead log stays small."""
-
-LOG_ENDINGS = ("-wal", "-shm")
-"""Endings of the files that SQLite keeps beside a journal; they contain the latest changes."""
 
 STEPS_BETWEEN_LOOKS = 1_000
 """While a large journal is checked, the program looks after this many SQLite steps whether the
@@ -290,6 +289,8 @@ class SqlJournal:
         self._check = _BackgroundDamageCheck(path)
         self._waiting: list[tuple[Work, asyncio.Future[Any]]] = []
         self._committing: asyncio.Task[None] | None = None
+        self.check_file: Callable[[], None] = lambda: None
+        """Raises a `FileReplacedError` if the open file is no longer at its path."""
 
     @classmethod
     async def open(cls, path: str | Path, *, is_story: bool = False) -> Self:
@@ -630,8 +631,13 @@ class SqlJournal:
     def _transaction(self) -> Iterator[Connection]:
         """Commit all changes of a `with` block or none, and wait until they are on disk."""
         connection = self._current_connection()
-        with connection.begin():
-            yield connection
+        try:
+            self.check_file()
+            with connection.begin():
+                yield connection
+            self.check_file()
+        except FileReplacedError as error:
+            raise JournalUnavailableError(str(error)) from error
 
     def _current_connection(self) -> Connection:
         assert self._connection is not None, "open the journal before using it"

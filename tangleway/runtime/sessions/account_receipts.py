@@ -83,6 +83,7 @@ class AccountReceipts:
             file=Path(settings.journal),
             receipts=Path(settings.receipts),
             clock=runtime.clock,
+            files=runtime.files,
         )
         runtime.sales.on_refund = self.add
 

@@ -113,10 +113,10 @@ def test_missing_receipt_database_stops_the_start_and_its_rebuild_overwrites_no_
     issued = until_documents(owner, 5)
     owner.do("backup -o ../backup")
 
-    (owner.folder / BOOK).unlink()
     owner.do(f"site refund {issued[-1].content.number} --reason test")
-    wait_for(lambda: "a receipt cannot be issued" in owner.attempt("site show").stdout, "an alert")
+    until_documents(owner, 6)
     owner.stop()
+    (owner.folder / BOOK).unlink()
     assert re.search(r"tangleway restore.*touch .*issued.db.gone", refusal(owner, "site run", 2))
     assert BOOK in refusal(owner, "backup -o ../backup", 6)
     assert BOOK in refusal(owner, "sessions export", 2)

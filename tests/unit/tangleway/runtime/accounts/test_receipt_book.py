@@ -133,7 +133,9 @@ def test_database_connection_is_reused_until_the_file_is_replaced_or_the_book_is
     assert connect.call_count == 1
 
     shutil.copy(book.file, tmp_path / "copy").replace(book.file)
-    assert book.issue(draft("ef"), refunded=0, at=NOW) == ReceiptBook(tmp_path).with_number(3)
+    with pytest.raises(UnavailableError, match="was replaced while it was in use"):
+        book.issue(draft("ef"), refunded=0, at=NOW)
+    assert ReceiptBook(tmp_path).issue(draft("ef"), refunded=0, at=NOW) == book.with_number(3)
 
     book.close()
     with mock.patch("sqlite3.connect", wraps=sqlite3.connect) as connect:
