@@ -46,8 +46,9 @@ test: $(SETUP)  ## run the quick tests: every package, and one whole sale of eac
 # `make test-changed SINCE=main` also counts what was committed since that revision.
 SINCE ?= HEAD
 
-test-changed: $(SETUP)  ## run the tests nearest to the changed files, in both tiers
-	@$(BIN)/python -m tests.changed $(SINCE) -n 2 $(BY_FILE)
+test-changed: MINUTES = 5
+test-changed: $(SETUP)  ## run the tests that belong to the changed files, for about MINUTES
+	@$(BIN)/python -m tests.changed $(SINCE) $(MINUTES) $(BY_FILE)
 
 check: lint architecture manual test second-tier plain  ## run the linters and both tiers of tests
 
@@ -62,10 +63,11 @@ rm -f $(REPEATED); $1 $3 $(BY_FILE) --repeat-list=$(REPEATED) $2 || \
 	{ test -s $(REPEATED) && sed 's/^/REPEATED /' $(REPEATED) && $1 --last-failed $2; }
 endef
 
-# More processes than cores, because many tests wait.
+# More processes than cores, because many tests wait. After a failure, it leaves out the tests that
+# have passed, unless the source has changed; a complete `.ci/run` starts from the beginning.
 second-tier: $(SETUP)
 	@$(call test_and_repeat,$(BIN)/pytest,--tier second --ignore tests/architecture,\
-		-n 5 --save-costs=.venv/costs.txt)
+		-n 5 --save-costs=.venv/costs.txt --resume=.venv/second-tier-passed)
 
 FLOOD_S ?= 20
 

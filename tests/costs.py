@@ -13,14 +13,16 @@ from pathlib import Path
 import pytest
 
 RECORD = Path(__file__).with_name("costs.txt")
-"""A line for each long file: its seconds, and its name."""
+"""A line for each file: its seconds on the clock and of a processor, and its name."""
 
-LONG_S = 10
+COLUMNS = ("wall_s", "processor_s")
+
 FILES_SHOWN = 15
 
 
 def pytest_addoption(parser):
     parser.addoption("--save-costs", type=Path, metavar="FILE", help=f"write a new {RECORD.name}")
+    parser.addoption("--keep-order", action="store_true", help="run the files as they are named")
 
 
 def pytest_configure(config):
@@ -35,9 +37,10 @@ class Costs:
         self._ends_file = False
 
     @pytest.hookimpl(trylast=True)
-    def pytest_collection_modifyitems(self, items):
-        seconds = recorded()
-        items.sort(key=lambda test: -seconds[file_of(test)])
+    def pytest_collection_modifyitems(self, config, items):
+        if not config.getoption("keep_order"):
+            seconds = recorded("wall_s")
+            items.sort(key=lambda test: -seconds[file_of(test)])
         self._used_s = used_s()
 
     @pytest.hookimpl(tryfirst=True)
@@ -64,23 +67,23 @@ class Costs:
             terminalreporter.line(f"{seconds:6.0f} {self.wall_s[file]:6.0f}  {file}")
         terminalreporter.line(f"{self.processor_s.total():6.0f} {self.wall_s.total():6.0f}  in all")
         if target := config.getoption("save_costs"):
-            save({**recorded(), **self.wall_s}, target)
+            save(*({**recorded(it), **getattr(self, it)} for it in COLUMNS), target)
 
 
 def file_of(test):
     return test.nodeid.partition("::")[0]
 
 
-def recorded():
+def recorded(column):
     rows = map(str.split, RECORD.read_text("utf-8").splitlines())
-    return Counter({file: int(seconds) for seconds, file in rows})
+    return Counter({row[-1]: int(row[COLUMNS.index(column)]) for row in rows})
 
 
-def save(wall_s, target):
+def save(wall_s, processor_s, target):
     lines = (
-        f"{seconds:4.0f} {file}\n"
+        f"{seconds:4.0f} {processor_s[file]:4.0f} {file}\n"
         for file, seconds in sorted(wall_s.items())
-        if seconds >= LONG_S and (RECORD.parents[1] / file).exists()
+        if (RECORD.parents[1] / file).exists()
     )
     target.write_text("".join(lines), "utf-8")
 

@@ -5,11 +5,13 @@ import shlex
 import shutil
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
-from tests.changed import changed_files, nearest_tests
+from tests.changed import CERTAIN, changed_files, in_order, relevance_for
+from tests.import_graph import ImportGraph
 from tests.search import generators
 from tests.slow_only import LISTED
 from tests.support.project import ROOT
@@ -108,40 +110,66 @@ def test_resumed_test_run_repeats_only_the_failed_tests_and_the_changed_test_fil
     assert "1 failed, 1 passed, 4 deselected" in run_pytest("--resume=passed")
 
 
+PROJECT = {
+    "shop/__init__.py": "",
+    "shop/__init__.pyi": "from .fees import fee as fee",
+    "shop/fees.py": "LIMIT = 1\n\ndef fee():\n    return 1\n\ndef tax():\n    return 2\n",
+    "shop/till.py": "from shop import (\n    fee,  # It is lazy.\n)",
+    "shop/door.py": "",
+    "tests/sales/test_fee.py": "from shop import fee",
+    "tests/sales/test_tax.py": "from shop.fees import tax",
+    "tests/sales/test_till.py": "from tests.support import lane",
+    "tests/sales/test_door.py": "from shop import door",
+    "tests/support/lane.py": "def lane():\n    import shop.till",
+    "tests/documentation/test_links.py": "",
+}
+
+
+def commit(root, files):
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text, "utf-8")
+    git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.org"]
+    for words in ("init -q", "add .", "commit -q --no-gpg-sign -m change"):
+        subprocess.run([*git, *words.split()], cwd=root, check=True)
+
+
 @pytest.mark.parametrize(
-    ("changed", "nearest"),
+    ("changed", "edit", "chosen"),
     [
-        ("charger_agent/sale/fees.py", ["unit/charger_agent/sale/test_fees.py"]),
-        ("charger_agent/sale/parts/deleted.py", ["unit/charger_agent/sale/test_fees.py"]),
-        ("tangleway/devices/relay.py", ["gates/test_relay.py"]),
-        ("tests/support/lane.py", ["gates/test_relay.py"]),
-        ("tests/gates/road.toml", ["gates/test_relay.py"]),
-        ("tests/gates/test_relay.py", ["gates/test_relay.py"]),
-        ("tests/gates/test_deleted.py", []),
-        ("docs/start/demo.md", ["documentation"]),
-        ("LICENSE", []),
+        ("shop/fees.py", ("return 2", "return 3"), ["tax", "fee", "till"]),
+        ("shop/fees.py", ("return 1", "return 3"), ["fee", "tax", "till"]),
+        ("shop/till.py", ("lazy", "late"), ["till"]),
+        ("tests/support/lane.py", ("def lane", "def road"), ["till"]),
+        ("tests/sales/test_door.py", ("door", "till"), ["door"]),
+        ("docs/demo.md", None, ["links"]),
+        ("LICENSE", None, []),
     ],
 )
-def test_changed_file_selects_its_most_closely_related_tests(tmp_path, changed, nearest):
-    files = {
-        "unit/charger_agent/test_agent.py": "",
-        "unit/charger_agent/sale/test_fees.py": "",
-        "gates/test_relay.py": "from tangleway.devices.relay import A\n"
-        "from tests.support import lane",
-    }
-    for name, text in files.items():
-        (tmp_path / "tests" / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / "tests" / name).write_text(text, "utf-8")
+def test_change_selects_the_tests_that_import_it_and_first_those_that_name_it(
+    tmp_path, changed, edit, chosen
+):
+    commit(tmp_path, {name: text for name, text in PROJECT.items() if "tests/" in name})
+    commit(tmp_path, PROJECT)
+    if edit:
+        (tmp_path / changed).write_text(PROJECT[changed].replace(*edit), "utf-8")
+    graph = ImportGraph(tmp_path, ["shop", "tests"])
 
-    assert nearest_tests(Path(changed), tmp_path) == [Path("tests", each) for each in nearest]
+    relevance = relevance_for(Path(changed), graph, "HEAD", tmp_path)
+
+    tests = in_order(relevance, Counter(), budget_s=100)
+    assert [each.stem.removeprefix("test_") for each in tests][: len(chosen) or None] == chosen
+
+
+def test_cheap_tests_come_first_and_a_changed_one_runs_whatever_it_costs():
+    relevance = {"costly": 1, "cheap": 1, "changed": CERTAIN, "too much": 1}
+    costs_s = Counter({"costly": 50, "cheap": 1, "changed": 500, "too much": 100})
+    assert in_order(relevance, costs_s, budget_s=600) == ["changed", "cheap", "costly"]
+    assert in_order(relevance, costs_s, budget_s=60) == ["changed"]
 
 
 def test_changed_files_include_new_and_deleted_ones(tmp_path):
-    for name in ("same", "edited", "deleted"):
-        (tmp_path / name).touch()
-    git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.org"]
-    for words in ("init -q", "add .", "commit -q --no-gpg-sign -m first"):
-        subprocess.run([*git, *words.split()], cwd=tmp_path, check=True)
+    commit(tmp_path, dict.fromkeys(("same", "edited", "deleted"), ""))
     (tmp_path / "edited").write_text("more")
     (tmp_path / "deleted").unlink()
     (tmp_path / "new ä").touch()
