@@ -5,16 +5,15 @@ from collections.abc import Iterator
 from statistics import mean
 
 from ledger_core import TOKEN, currency_in_use
-from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, W_PER_KW, WH_PER_KWH
+from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, W_PER_KW
 from scenarios.checks.loads import QUARTER_S, QuarterLoad
 from scenarios.checks.result import sold_energy
-from scenarios.checks.steps import MISSING_WH
 from scenarios.reporting.axes import linear_axis
 from scenarios.reporting.change_marks import mark_changes
 from scenarios.reporting.charts import Chart
 from scenarios.reporting.figures import Figure, seconds, time_axis
 from scenarios.reporting.picture import Picture
-from scenarios.reporting.rows import Row, price_in, step_rows
+from scenarios.reporting.rows import Row, missing_energies, price_in, step_rows
 from scenarios.reporting.words import safe
 from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.headless import count
@@ -172,15 +171,9 @@ def _energy_text(picture: Picture, charges: list[Row]) -> str:
     if not charges:
         return ""
     wanted_kwh = sum(row["wanted_kwh"] for row in charges)
-    # A car that sells also buys the energy that replaces its sales.
-    gained_wh = {(step.vehicle, step.step): step.delivered_wh for step in picture.steps}
-    missing_kwh = [
-        row["wanted_kwh"]
-        - (gained_wh[row["vehicle"], row["step"]] / WH_PER_KWH if row["sold_kwh"] else row["kwh"])
-        for row in charges
-    ]
+    missing_kwh = [kwh for _, kwh in missing_energies(picture, charges)]
     text = f"none of {wanted_kwh:,.1f} kWh."
-    if short := sum(each * WH_PER_KWH > MISSING_WH for each in missing_kwh):
+    if short := len(missing_kwh):
         text = (
             f"{sum(missing_kwh):,.1f} of {wanted_kwh:,.1f} kWh; {short:,} of"
             f" {count(len(charges), 'charge')} ended short."

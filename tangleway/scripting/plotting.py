@@ -26,20 +26,14 @@ def plot_power(
         curves_kw: The mean power in each of those quarter hours, by label.
         ax: The axes to draw on; None for a new figure.
     """
-    if ax is None:
-        pyplot = optional_module("matplotlib.pyplot", "plot")
-        ax = pyplot.subplots(figsize=(8, 3.5), layout="constrained")[1]
-
+    ax = ax or new_axes()
     edges: list[Any] = list(starts)
     has_dates = bool(edges) and isinstance(edges[0], datetime)
     if edges:
         quarter_h = 1 / QUARTERS_PER_HOUR
         edges.append(edges[-1] + (timedelta(hours=quarter_h) if has_dates else quarter_h))
         for label, values_kw in curves_kw.items():
-            # Between dollar signs, matplotlib would expect a formula.
-            ax.step(
-                edges, [*values_kw, values_kw[-1]], where="post", label=label.replace("$", r"\$")
-            )
+            ax.step(edges, [*values_kw, values_kw[-1]], where="post", label=plain_label(label))
 
     if has_dates:
         dates = optional_module("matplotlib.dates", "plot")
@@ -52,3 +46,15 @@ def plot_power(
     if 0 < len(ax.get_legend_handles_labels()[1]) <= LEGEND_ENTRIES_MAX:
         ax.legend()
     return ax
+
+
+def new_axes() -> "Axes":
+    """Return the axes of a new figure."""
+    pyplot = optional_module("matplotlib.pyplot", "plot")
+    ax: Axes = pyplot.subplots(figsize=(8, 3.5), layout="constrained")[1]
+    return ax
+
+
+def plain_label(text: str) -> str:
+    """Escape dollar signs, between which matplotlib would expect a formula."""
+    return text.replace("$", r"\$")

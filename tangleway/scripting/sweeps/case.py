@@ -8,14 +8,17 @@ import traceback
 import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from ledger_core import InputError
 from tangleway.basics.progress_bars import hidden_progress
+from tangleway.scripting.comparisons.settings_texts import settings_texts
+from tangleway.scripting.comparisons.summary import RunSummary
 from tangleway.scripting.copying import Copy, copy_of, load_all
 from tangleway.scripting.frames import FrameLayout, Row
 from tangleway.scripting.seeding import FileSeed, kept_generators, seeded_case
+from tangleway.scripting.simulating import read_scenario
 from tangleway.scripting.sweeps.collecting import collect_rows
 from tangleway.scripting.sweeps.module_state import (
     ModuleReport,
@@ -47,6 +50,10 @@ class Study(NamedTuple):
     """The objects in it that are also variables of the user's modules."""
     file_seeds: frozenset[FileSeed] = frozenset()
     """The seeds of the tables that the script has read from files."""
+    is_compared: bool = False
+    """Whether each case returns its figures, too."""
+    is_mapped: bool = False
+    """Whether these include its settings and traffic."""
 
 
 class CasePart(NamedTuple):
@@ -86,6 +93,7 @@ class CaseResult(NamedTuple):
     """Whether one of its scenarios has a `seed` that the script has set."""
     modules: ModuleReport | None = None
     """None if it ran in the script's process."""
+    summary: RunSummary | None = None
 
     @classmethod
     def of_error(cls, error: BaseException) -> "CaseResult":
@@ -221,13 +229,28 @@ def _outcome(study: Study, arguments: dict[str, Any]) -> CaseResult:
         run = study.scenario(**arguments)
         if run is None:
             raise InputError("the function returned None: return the scenario")
+        settings: dict[str, str] = {}
         if isinstance(run, str | os.PathLike | Mapping):
+            given = run
             run = simulate(run, seed=seed)
+            if study.is_mapped:
+                settings = settings_texts(
+                    given if isinstance(given, Mapping) else read_scenario(given)
+                )
         elif isinstance(run, Town):
             with run as town:
                 run = town.finish()
+        summary = _summary_of(run, study, settings)
         try:
             rows, layout = collect_rows(run, study.rows)
         except _ROWS_MISTAKES as error:
             return CaseResult.of_error(error)._replace(is_rows_mistake=True)
-    return CaseResult(rows=rows, layout=layout, has_own_seed=seeded.is_overruled)
+    return CaseResult(rows=rows, layout=layout, has_own_seed=seeded.is_overruled, summary=summary)
+
+
+def _summary_of(run: object, study: Study, settings: dict[str, str]) -> RunSummary | None:
+    summarise = getattr(run, "_summary", None)
+    if not (study.is_compared and callable(summarise)):
+        return None
+    summary: RunSummary = summarise(with_traffic=study.is_mapped)
+    return replace(summary, settings=settings or summary.settings)

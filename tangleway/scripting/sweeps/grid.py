@@ -14,6 +14,14 @@ from tangleway.basics.visible_text import visible
 CASES_MAX = 1_000_000
 """A larger sweep is a mistake, and its rows would fill the memory."""
 
+COMPARED_CASES_MAX = 5_000
+"""Up to this size, a sweep keeps each case's figures for its plot and page."""
+
+COMPARED_PARAMETERS_MAX = 2
+
+MAPPED_COMBINATIONS_MAX = 8
+"""Up to this number, it also keeps the settings and the traffic on each road, which are large."""
+
 TEXT_LENGTH_MAX = 40
 """Messages and displays shorten longer values, which may be whole tables."""
 
@@ -66,6 +74,16 @@ class Grid:
             columns={name: label for name, label, _ in point},
         )
 
+    @property
+    def is_compared(self) -> bool:
+        """Whether the sweep has a plot and a page."""
+        return 0 < len(self._axes) <= COMPARED_PARAMETERS_MAX and len(self) <= COMPARED_CASES_MAX
+
+    @property
+    def is_mapped(self) -> bool:
+        """Whether its page also shows settings and traffic."""
+        return self.is_compared and len(self) <= MAPPED_COMBINATIONS_MAX * len(self.seeds)
+
     def values(self) -> Iterator[object]:
         """Yield each value of each parameter."""
         return (value for axis in self._axes.values() for _, value in axis)
@@ -114,7 +132,7 @@ def _listed(values: object) -> list[object]:
     return [each.item() if isinstance(each, np.number | np.str_) else each for each in first]
 
 
-def _seeds(seeds: object) -> list[object]:
+def _seeds(seeds: object) -> list[Any]:
     listed = _listed(range(1, int(seeds) + 1) if isinstance(seeds, Integral) else seeds)
     if not listed or not all(isinstance(seed, int) and seed >= 0 for seed in listed):
         raise InputError(

@@ -5,6 +5,7 @@ DataFrame has columns, unless a `rows` function returns dicts of its own.
 """
 
 import html
+import os
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
@@ -18,10 +19,14 @@ from tangleway.scripting.frames import (
     power_curves,
 )
 from tangleway.scripting.sweeps.case import CaseResult
-from tangleway.scripting.sweeps.grid import Grid, short_text
+from tangleway.scripting.sweeps.compared_cases import ComparedCases
+from tangleway.scripting.sweeps.grid import COMPARED_CASES_MAX, Grid, short_text
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from pandas import DataFrame  # type: ignore[import-untyped]  # it has no types
+
+    from tangleway.scripting.comparisons.comparison import Comparison
 
 SHOWN_ROWS = 3
 """A display shows this many rows from each end."""
@@ -42,12 +47,14 @@ class SweepRows(list[Row]):
         self._case_columns: Mapping[str, type] = {}
         self._result_columns: dict[str, type] = {}
         self._curves: list[tuple[Row, PowerCurve]] = []
+        self._compared: ComparedCases | None = None
 
     @classmethod
     def joined(cls, grid: Grid, outcomes: Mapping[int, CaseResult]) -> "SweepRows":
         """Return the table for the outcomes of a grid's cases, by their numbers."""
         table = cls()
         table._case_count = len(grid)
+        table._compared = ComparedCases(grid, outcomes) if grid.is_compared else None
         table._case_columns = grid.column_types
         for number in sorted(outcomes):
             columns = grid[number].columns
@@ -85,6 +92,37 @@ class SweepRows(list[Row]):
             filled = zip(cases, over_common_period(curves), strict=True)
             rows = [_named(columns, row) for columns, curve in filled for row in curve.rows]
         return data_frame(rows, _named(self._case_columns, self._result_columns))
+
+    def plot(self, ax: "Axes | None" = None, *, figure: str = "") -> "Axes":
+        """Plot a figure against the first parameter, with a curve for each value of a second one.
+
+        Args:
+            figure: Its name; by default the first number that `rows` returns, or the energy.
+
+        Raises:
+            InputError: The sweep has no such figure, or matplotlib is not installed.
+        """
+        return self.compared().plot(ax, figure=figure or self._cases().main_figure)
+
+    def save_page(self, path: str | os.PathLike[str], *, title: str = "", notes: str = "") -> None:
+        """Write a web page that compares each combination of parameters with the first one."""
+        self.compared().save_page(path, title=title, notes=notes)
+
+    def compared(self, *, is_exact: bool = False) -> "Comparison":
+        """Return the comparison of each combination of parameters with the first one.
+
+        Args:
+            is_exact: Whether chance plays no part in the cases, so that one seed is enough.
+        """
+        return self._cases().comparison(self.failures, is_exact=is_exact)
+
+    def _cases(self) -> ComparedCases:
+        if self._compared is None:
+            raise InputError(
+                f"only a sweep over one or two parameters, with up to {COMPARED_CASES_MAX:,} cases,"
+                " has a plot and a page: use to_pandas()"
+            )
+        return self._compared
 
     def __str__(self) -> str:
         """Return all rows, as for any list."""

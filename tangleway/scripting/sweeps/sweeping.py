@@ -47,7 +47,7 @@ def sweep(
 
     Each row starts with its case's parameters and `seed`. A case that fails gives a warning and
     an entry in the result's `failures`, and the others continue. The result is a list of dicts
-    with a method `to_pandas`.
+    with the methods `to_pandas`, `plot` and `save_page`.
 
     A case's seed is also the default of `simulate`, and seeds `random` and `numpy.random`.
 
@@ -75,6 +75,7 @@ def sweep(
         warnings.warn(warning, stacklevel=2)
     copied = copied_ids(study)
     study = study._replace(shared=shared_variables(copied), file_seeds=file_seeds(copied))
+    study = study._replace(is_compared=grid.is_compared, is_mapped=grid.is_mapped)
 
     try:
         with (
