@@ -219,7 +219,7 @@ def test_command_prints_the_table_and_writes_page_and_rows(tmp_path, monkeypatch
 
     assert done.returncode == 0, done.stderr
     (line,) = (each for each in done.stdout.splitlines() if each.startswith("bills"))
-    assert line.split()[2:] == ["8.80", "11", "+2.20"]
+    assert line.split()[2:] == ["8.80", "11.00", "+2.20"]
     assert "<h1>dear against today</h1>" in (tmp_path / "a.html").read_text("utf-8")
     assert {it["case"] for it in json.loads((tmp_path / "a.json").read_bytes())["rows"]} == {
         "today",

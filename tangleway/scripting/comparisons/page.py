@@ -156,7 +156,7 @@ def _bills_figure(paired: PairedRuns, cases: Sequence[str]) -> str:
         return (
             f"<span>{safe(bill.case)}</span><span>"
             f'<i class="{look}" style="width:{75 * max(0, bill.mean) / most:.1f}%"></i>'
-            f"{wording.number_text(bill.mean)}</span>"
+            f"{wording.value_text(bill.kind, bill.mean)}</span>"
         )
 
     groups = "".join(

@@ -16,8 +16,8 @@ LEVELS = 3
 NAMED_ROADS = 3
 
 STYLE = """
-.streets{max-height:70vh}.streets *{fill:none;stroke-linecap:round;stroke-linejoin:round}
-.streets path,#streets path{vector-effect:non-scaling-stroke}
+.streets{max-height:60vh}.streets *{fill:none;stroke-linecap:round;stroke-linejoin:round}
+.streets path{vector-effect:non-scaling-stroke}
 .streets use{stroke:var(--line);stroke-width:1.5}
 .more{color:var(--bad)}.fewer{color:var(--good)}.streets .more,.streets .fewer{stroke:currentColor}
 .streets .fewer{stroke-dasharray:1 1.7em}.level-1{stroke-width:2;font-size:2px}

@@ -22,6 +22,7 @@ class FigureKind(NamedTuple):
     unit: str = ""
     is_sum: bool = True
     """Whether it is 0 in a run that lacks its group or seller. Otherwise it is unknown there."""
+    is_money: bool = False
     scope: FigureScope = FigureScope.TOWN
     subject: str = ""
     """The name of its group or seller."""

@@ -25,14 +25,16 @@ WHOLE_FROM = 100
 TENTHS_FROM = 10
 
 
-def number_text(value: float, *, sign: str = "") -> str:
-    """Return a number with about three digits, and without a needless fraction.
+def number_text(value: float, *, sign: str = "", is_money: bool = False) -> str:
+    """Return money with its cents, and any other number with about three digits.
 
     >>> number_text(1234.5), number_text(12.34), number_text(-0.5), number_text(7, sign="+")
     ('1,234', '12.3', '-0.50', '+7')
     """
     if value == 0:
         return "0"
+    if is_money and round(value, 2):
+        return f"{value:{sign},.2f}"
     if abs(value) >= WHOLE_FROM or value == round(value):
         return f"{value:{sign},.0f}"
     if round(value, 2) == 0:
@@ -45,7 +47,7 @@ def value_text(kind: FigureKind, value: float | None) -> str:
     if value is None:
         return "-"
     if kind.unit != CLOCK:
-        return number_text(value)
+        return number_text(value, is_money=kind.is_money)
     days, rest_s = divmod(round(value * S_PER_HOUR / S_PER_MINUTE) * S_PER_MINUTE, S_PER_DAY)
     time = f"{rest_s // S_PER_HOUR:02}:{rest_s % S_PER_HOUR // S_PER_MINUTE:02}"
     return f"day {days + 1}, {time}" if days else time
@@ -56,14 +58,17 @@ def heading_of(kind: FigureKind) -> str:
 
 
 def difference_text(figure: FigureDifference) -> str:
-    return "-" if figure.difference is None else number_text(figure.difference, sign="+")
+    if figure.difference is None:
+        return "-"
+    return number_text(figure.difference, sign="+", is_money=figure.kind.is_money)
 
 
 def interval_text(figure: FigureDifference) -> str:
     """Return a difference's interval; empty if there is none, or if it is a single value."""
     if figure.interval is None or figure.interval[0] == figure.interval[1]:
         return ""
-    return " to ".join(number_text(each, sign="+") for each in figure.interval)
+    is_money = figure.kind.is_money
+    return " to ".join(number_text(each, sign="+", is_money=is_money) for each in figure.interval)
 
 
 def shown_figures(paired: PairedRuns, case: str, *scopes: FigureScope) -> list[FigureDifference]:
@@ -93,7 +98,7 @@ def _change_text(figure: FigureDifference) -> str:
     if kind.unit == CLOCK:
         before, after = (value_text(kind, each) for each in (figure.base, figure.mean))
         return f"{kind.name} moves from {before} to {after}"
-    amount = f"{number_text(abs(figure.difference))} {kind.unit}".rstrip()
+    amount = f"{value_text(kind, abs(figure.difference))} {kind.unit}".rstrip()
     share = f" ({figure.difference / abs(figure.base):+,.0%})" if figure.base else ""
     direction = "up" if figure.difference > 0 else "down"
     return f"{kind.name} {direction} by {amount}{share.replace('%', ' %')}"
