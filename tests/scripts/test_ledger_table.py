@@ -6,30 +6,17 @@ from collections import Counter
 
 import pytest
 
-import scenarios
 import tangleway as tw
-from ledger_core import TOKEN, InputError
+from ledger_core import TOKEN
 from scenarios import reporting
 from scenarios.simulation import play
 from tests.support.depot import depot, van
+from tests.support.included import simulated_scenarios
 from tests.support.project import ROOT
-
-QUICK = {"one_charge"}
-CHECKED = {"earning", "no_show"}
-
-
-def simulated_scenarios():
-    for path in sorted((ROOT / "scenarios/included").glob("*.toml")):
-        try:
-            scenarios.check_simulated(scenarios.load_scenario(path))
-        except InputError:
-            continue
-        mark = pytest.mark.heavy if path.stem in CHECKED else pytest.mark.slow
-        yield pytest.param(path.stem, marks=() if path.stem in QUICK else mark)
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize("name", list(simulated_scenarios()))
+@pytest.mark.parametrize("name", list(simulated_scenarios({"one_charge", "earning", "no_show"})))
 def test_ledger_table_rows_add_up_to_each_final_balance(name, monkeypatch):
     balances = Counter()
 

@@ -74,6 +74,16 @@ def night(month, day, year=2026, zone="Europe/Oslo"):
     return tables(tw.replay(rows, prices=list(range(24)), time_zone=zone, control=just_in_time))
 
 
+def steered():
+    with tw.start("town.toml", record="town.rec") as town:
+        town.step("30 min")
+        town.fail("node", for_s="5 min")
+        town.rewind("10 min")  # It replaces the open recording.
+        town.save("steered.toml")
+        assert town.finish().sales == tw.simulate("steered.toml").sales
+        return tables(town.finish())
+
+
 def sweeps():
     rows = tw.sweep(town, {"outlets": [2, 4], "kw": [22, 44]}, processes=2)
     first, second = (
@@ -93,6 +103,7 @@ results = {
     "clock change": [night(3, 28), night(10, 24), night(3, 28, zone=""), night(6, 1, 2040)],
     "tapering": tables(tw.simulate(tapering())),
     "foreign text": foreign_text(),
+    "steered": steered(),
     "sweep": sweeps(),
 }
 print(json.dumps(results, default=str))  # noqa: T201

@@ -21,6 +21,9 @@ ENTRY = re.compile(r"^    (\w+): (.*(?:\n     .*)*)", re.MULTILINE)
 
 HEADS = {"Args": ("argument", "meaning"), "Raises": ("error", "when")}
 
+INNER_METHODS = ("dashboard_model(", "outcome(", "seconds(")
+"""The methods of a town that only the command line and the dashboard use."""
+
 LEDGER_NAMES = """
     KeyPair KeyPair.generate KeyPair.from_seed KeyPair.public_key
     parse_amount format_amount format_price
@@ -103,7 +106,7 @@ def _class(cls: type) -> str:
     public = (
         (f"`{name}`", " or ".join(f"`{each}`" for each in kind.split(" | ")), text)
         for name, kind, text in rows
-        if not name.startswith("_")
+        if not name.startswith(("_", *INNER_METHODS))
     )
     return page(
         f"### `{cls.__name__}`", prose(about(cls)), table(("name", "type", "meaning"), public)

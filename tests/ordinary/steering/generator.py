@@ -97,7 +97,9 @@ class SteeredStudy(Study):
                 return Call(at_s, "set", seller["name"], price, is_mistake=has_no_price(seller))
             case "limit":
                 share = self.choice([0, 1, self.uniform(0.1, 0.9), self.uniform(0.1, 0.9)])
-                return Call(at_s, "set", site["name"], {"limit_w": int(share * site["site_power_w"])})
+                return Call(
+                    at_s, "set", site["name"], {"limit_w": int(share * site["site_power_w"])}
+                )
             case "close":
                 self.closed.append(seller["name"])
                 return Call(at_s, "set", seller["name"], {"closed": True})

@@ -122,5 +122,7 @@ class Judge:
 
     def percents(self, name):
         kinds = ("charger", "car_park", "toll_gate", "shop")
-        [seller] = (it for kind in kinds for it in self.scenario.get(kind, ()) if it["name"] == name)
+        [seller] = (
+            it for kind in kinds for it in self.scenario.get(kind, ()) if it["name"] == name
+        )
         return [100, *(each["percent"] for each in seller.get("pricing", {}).get("hours", ()))]

@@ -5,6 +5,7 @@ import warnings
 from dataclasses import dataclass, field
 
 import tangleway as tw
+from ledger_core import InputError
 from tests.support.towns import Result, result_of
 
 
@@ -28,7 +29,7 @@ def steer(town, study, played):
             return
         try:
             getattr(town, call.method)(call.subject, **call.keys)
-        except tw.InputError as error:
+        except InputError as error:
             if not call.is_mistake or town.state != before:
                 played.misjudged.append(f"{call}: {error}")
         else:

@@ -1,7 +1,5 @@
 """Random changes keep all checks, leave the past alone, and repeat exactly."""
 
-import copy
-
 import pytest
 
 from tests.ordinary.steering.generator import SteeredStudy
