@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from ledger_core import format_cost
+from ledger_core import currency_in_use
 from scenarios.schema.change_table import ChangeTable
 from scenarios.schema.document import Scenario
 from tangleway.basics.quantity_text import exact_duration, kw_text
@@ -25,14 +25,14 @@ class MadeChange(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def sentence(self) -> str:
-        """The change in words, such as `mill asks 0.60`."""
+        """The change in words, such as `mill asks 0.60 €`."""
         if self.kind == "add":
             return f"{self.name} joins the town"
         if self.kind == "fail":
             return f"{self.name} fails for {exact_duration(self.for_s or 0)}"
         parts = []
         if self.price is not None:
-            parts.append(f"asks {format_cost(self.price)}")
+            parts.append(f"asks {currency_in_use().format_price(self.price)}")
         if self.limit_w is not None:
             parts.append(f"may draw {kw_text(self.limit_w)} kW")
         if self.closed is not None:

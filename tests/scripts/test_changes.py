@@ -191,7 +191,7 @@ def test_page_lists_the_changes_and_marks_them_in_the_sites_chart(tmp_path):
     tw.simulate(mill(change=changes)).save_page(tmp_path / "page.html")
     page = html.unescape((tmp_path / "page.html").read_text("utf-8"))
 
-    for line in ("08:15: mill asks 0.60 and may draw 11 kW", "08:30: node fails for 5 min"):
+    for line in ("08:15: mill asks 0.60 tokens and may draw 11 kW", "08:30: node fails for 5 min"):
         assert f"<li>{line}</li>" in page
         assert f"<title>{line}</title>" in page
 
