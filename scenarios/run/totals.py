@@ -79,6 +79,10 @@ class RunTally:
                 self._ended.append(self._listed(seller, entry, state, earned=earned))
             self._changed_us[entry.dialogue] = entry.changed_at_us
 
+    def add_account(self, key: bytes, name: str) -> None:
+        """Name the account of an agent that may have joined the run later."""
+        self._names.setdefault(key.hex(), name)
+
     def ended_sales(self, now_us: int) -> Iterator[RunSale]:
         """Yield the sales that have ended since the last call."""
         while self._ended:

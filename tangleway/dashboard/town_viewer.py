@@ -98,16 +98,14 @@ class TownViewer:
 
     @property
     def playback_state(self) -> str:
-        """What the town does, and its time of day."""
+        """What the town does, for the status bar."""
         if self._town.has_ended:
-            pace = "END"
-        elif not self._is_playing:
-            pace = "COMPUTING" if self._has_work else "PAUSED"
-        elif math.isinf(self._speed):
-            pace = "FULL SPEED"
-        else:
-            pace = f"x{self._speed:g}{' BEHIND' if self._is_behind else ''}"
-        return f"{pace} {self.shown.run.clock}".rstrip()
+            return "END"
+        if not self._is_playing:
+            return "COMPUTING" if self._has_work else "PAUSED"
+        if math.isinf(self._speed):
+            return "FULL SPEED"
+        return f"x{self._speed:g}{' BEHIND' if self._is_behind else ''}"
 
     def tick(self) -> None:
         """Show the town's present moment."""

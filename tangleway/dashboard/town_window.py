@@ -27,7 +27,9 @@ class TownApp(DashboardApp):
     CSS_PATH = "dashboard.tcss"
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("full_stop", "seek(1)", "Step", key_display="."),
+        Binding("full_stop", "seek(1)", "Step", show=False),
+        # The line of keys keeps the order of inherited ones, so this one names the step.
+        Binding("right_square_bracket", "seek(1)", "Step", key_display="."),
         Binding("left_parenthesis", "hurry(-1)", "Slower", key_display="("),
         Binding("right_parenthesis", "hurry(1)", "Faster", key_display=")"),
         Binding("question_mark", "help", "Help"),

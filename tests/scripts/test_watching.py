@@ -52,9 +52,20 @@ async def test_steps_move_the_town_by_exact_minutes_and_never_backwards(town):
         assert town.time_s == 12 * 60
 
         await pilot.press("[", "3")
-        await shows(app, "PAUSED 08:12")
+        await shows(app, "08:12  ledger")
         assert town.time_s == 12 * 60
         assert [each.message for each in app._notifications] == [TownApp.ONLY_IN_REPLAY]
+
+
+def test_clock_of_an_idle_town_is_the_towns_own():
+    with tw.start(SCENARIO | {"lasts_s": "12 h"}) as town:
+        town.run_until("15:00")
+        clocks = []
+        for _ in range(5):
+            town.step("1 min")
+            clocks.append(town.dashboard_model().run.clock)
+
+    assert clocks == ["15:01", "15:02", "15:03", "15:04", "15:05"]
 
 
 @pytest.mark.heavy
@@ -82,6 +93,8 @@ async def test_town_watched_to_its_end_shows_the_result_of_the_plain_run(town):
     async with app.run_test(size=(80, 24)):
         await shows(app, "All is paid")
         assert " END " in picture(app)
+        assert "  1 purchase  3.30" in picture(app)
+        assert "seen since" not in picture(app)
 
     assert town.finish().sales == tw.simulate(SCENARIO).sales
 

@@ -30,8 +30,8 @@ BACK_S = 8.0
 TITLE_COLUMNS = 22
 """The part of a title that is more important than the totals beside it."""
 
-REPLAY_POSITION = re.compile(r" [\d:]+(/[\d:]+)?$")
-"""The time in a playback state, which would be a second clock."""
+REPLAY_POSITION = re.compile(r" [\d:]+/[\d:]+$")
+"""The real minutes and seconds in a playback state, which would be a second clock."""
 
 
 def scenario_bar(model: Model, signs: Signs, *, playback_state: str, columns: int) -> Line:
