@@ -22,7 +22,7 @@ from scenarios.schema.roster import Agent, Roster
 from tangleway.wallet import encode_address
 from vehicle_agent import Charge, Drive, Park
 from vehicle_agent.simulated.market.policy import BALANCED, load_policy, with_hour_value
-from vehicle_agent.simulated.needs import Schedule
+from vehicle_agent.simulated.needs import WantedArrival
 from vehicle_agent.simulated.roads.road import (
     NO_GATES,
     Route,
@@ -96,13 +96,13 @@ class ListedDrive:
         flexible_s = self.step.flexible_s or 0
         return max(ready_s, usual_s - flexible_s), max(ready_s, usual_s + flexible_s)
 
-    def schedule(self, *, ready_s: float) -> Schedule:
+    def schedule(self, *, ready_s: float) -> WantedArrival:
         """Return the wanted arrival; without `arrive_s`, that of the usual departure and route."""
         if (arrive_s := self.step.wanted_arrival_s) is None:
             usual = self.routes[0]
             arrive_s = self.usual_departure_s(usual, ready_s=ready_s) + usual.travel_s
         own = self.car.own
-        return Schedule(arrive_s, own["early_percent"], own["late_percent"])
+        return WantedArrival(arrive_s, own["early_percent"], own["late_percent"])
 
 
 def has_planned_drives(scenario: Scenario) -> bool:

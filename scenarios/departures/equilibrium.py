@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
-from msgspec import structs
+from msgspec import UNSET, structs
 from numpy.typing import ArrayLike
 
 from ledger_core.units import S_PER_MINUTE
@@ -46,7 +46,7 @@ class Departure(NamedTuple):
 
 
 def with_departures(scenario: Scenario, agents: Roster) -> Roster:
-    """Return the agents with a `depart_s` and an `arrive_s` in each drive that is planned."""
+    """Return the agents with `depart_s` and `arrive_s` instead of `flexible_s` in their drives."""
     if not has_planned_drives(scenario):
         return agents
     town = TownDrives(scenario, agents)
@@ -63,7 +63,7 @@ def with_departures(scenario: Scenario, agents: Roster) -> Roster:
         steps = itineraries.setdefault(drive.car.name, list(drive.car.own["itinerary"]))
         arrive_s = drive.schedule(ready_s=usual_ready_s[drive]).arrive_s
         steps[drive.index] = structs.replace(
-            drive.step, depart_s=round(plan[drive].at_s, 3), arrive_s=arrive_s
+            drive.step, depart_s=round(plan[drive].at_s, 3), arrive_s=arrive_s, flexible_s=UNSET
         )
     return tuple(
         replace(agent, own={**agent.own, "itinerary": tuple(itineraries[agent.name])})
