@@ -136,11 +136,10 @@ def _shared_loads(picture: Picture) -> list[QuarterLoad]:
     for load in (each for site in grid.sites for each in picture.loads.get(site, ())):
         energies_wh[load.quarter] += load.energy_wh
 
-    def limit_w(quarter: int) -> int:
-        minutes_s = range(quarter * QUARTER_S, (quarter + 1) * QUARTER_S, S_PER_MINUTE)
-        return round(mean(map(grid.power_w, minutes_s)))
-
-    return [QuarterLoad(it, energies_wh[it], limit_w(it)) for it in sorted(energies_wh)]
+    return [
+        QuarterLoad(quarter, energy_wh, grid.mean_w(quarter * QUARTER_S, QUARTER_S))
+        for quarter, energy_wh in sorted(energies_wh.items())
+    ]
 
 
 def _shared_text(picture: Picture) -> str:

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Collection
+from statistics import fmean
 from typing import Annotated
 
 import msgspec
@@ -13,6 +14,9 @@ from scenarios.schema.finding import suggestion
 Watts = Annotated[int, msgspec.Meta(ge=0, le=10_000_000_000)]
 
 MINUTES_A_DAY = S_PER_DAY // S_PER_MINUTE
+
+SAMPLE_S = 900
+"""The longest interval between the values of a mean limit. [simulated s]"""
 
 
 class GridTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -49,6 +53,11 @@ class GridTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields
     def power_w(self, at_s: float) -> int:
         """Return the limit at a time after the scenario's first midnight. [W, simulated s]"""
         return self._powers_w[int(at_s % S_PER_DAY // self.step_s)]
+
+    def mean_w(self, from_s: float, lasts_s: float) -> int:
+        """Return the mean limit in a period, of which a day counts at most. [W, simulated s]"""
+        times_s = range(0, math.ceil(min(lasts_s, S_PER_DAY)), int(min(self.step_s, SAMPLE_S)))
+        return round(fmean(self.power_w(from_s + each) for each in times_s))
 
     def with_sites(self, chargers: Collection[str]) -> "GridTable":
         """Return the table with all of a scenario's chargers, unless it names some.

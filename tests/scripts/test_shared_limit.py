@@ -99,6 +99,17 @@ def test_cars_that_wait_for_low_prices_start_early_enough_to_share_the_limit():
     assert (load_kw(run)[21], load_kw(run)[23.5]) == pytest.approx((0, 12), abs=0.02)
 
 
+@pytest.mark.parametrize(
+    ("limit_w", "seller"), [("2 kW", "b"), (["20 kW"] * 18 + [0] + ["20 kW"] * 5, "a")]
+)
+def test_car_chooses_a_more_expensive_site_only_if_the_limit_would_leave_it_short(limit_w, seller):
+    sites = [site("a"), site("b", price="0.32")]
+    anywhere = {"itinerary": [{"step": "charge", "energy_wh": "15 kWh", "leaves_s": "22:00"}]}
+    run = tw.simulate(town(anywhere, sites=sites, grid={"limit_w": limit_w, "sites": ["a"]}))
+
+    assert (run.steps[0]["seller"], run.steps[0]["kwh"]) == (seller, pytest.approx(15, abs=0.01))
+
+
 def test_control_function_sees_what_its_site_can_get():
     def control(state):
         return {each.outlet: state.limit_w / len(state.cars) for each in state.cars}

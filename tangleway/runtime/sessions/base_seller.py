@@ -35,6 +35,8 @@ class ExpectedCar(NamedTuple):
     needs: Needs
     starts_s: float = 0.0
     leaves_s: float = math.inf
+    may_stay_s: float = math.inf
+    """For the car that asks: its departure, which must not cut off its forecast."""
 
 
 class SeenCar(NamedTuple):

@@ -59,7 +59,8 @@ class Forecasts:
             return None
 
         self._open_offers[answer.place] = _OpenOffer(memory.dialogue, call, physics_s(self._clock))
-        cars = self._cars() | {answer.place: ExpectedCar(call.needs)}
+        asking = ExpectedCar(call.needs, may_stay_s=self._leaves_in_s(call))
+        cars = self._cars() | {answer.place: asking}
         charge_s = self._seller.charging_ends_s(cars).get(answer.place, 0.0)
         longest_s = charge_s
         if undecided := self._undecided_cars(but=answer.place):
@@ -89,7 +90,8 @@ class Forecasts:
         if terms is None:
             return None
 
-        ends_s = self._seller.charging_ends_s(cars | {name: ExpectedCar(call.needs, wait_s)})
+        asking = ExpectedCar(call.needs, wait_s, may_stay_s=self._leaves_in_s(call))
+        ends_s = self._seller.charging_ends_s(cars | {name: asking})
         charge_s = ends_s.get(name, wait_s) - wait_s
         return Forecast(wait_ms=_ms(wait_s), charge_ms=_ms(charge_s), terms=terms)
 
