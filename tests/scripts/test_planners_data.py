@@ -30,7 +30,7 @@ WITHOUT_OTHER_UNIT = re.compile(
     r"""must\..* | trouble\..* | .*_(port|hour|hz|kmh|v|us)
     | (.*\.)?(seed|speed|river|number|nodes|levels|bays|location|heading|pack|homes|roofs|late_home
     |count|phases|car_phases|ripple|car_id|loadpoint|free_min|outlet|messages|quorum|step
-    |booths)""",
+    |booths|lat|lon)""",
     re.VERBOSE,
 )
 """Counts, names and numbers whose range is checked. A tariff's `step` has a case of its own."""
