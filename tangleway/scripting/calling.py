@@ -63,9 +63,9 @@ def interruptible() -> Iterator[None]:
 
     For a cell with `await`, Jupyter installs a handler that needs that loop.
     """
-    earlier = signal.getsignal(signal.SIGINT)
     is_main = threading.current_thread() is threading.main_thread()
-    if not (is_main and callable(earlier) and asyncio._get_running_loop()):  # noqa: SLF001
+    is_in_loop = is_main and asyncio._get_running_loop()  # noqa: SLF001
+    if not (is_in_loop and callable(earlier := signal.getsignal(signal.SIGINT))):
         yield
         return
 

@@ -2,7 +2,7 @@
 
 import datetime as dt
 import math
-from contextlib import suppress
+from functools import lru_cache
 
 from ledger_core import InputError
 from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE
@@ -24,16 +24,24 @@ def duration_s(duration: object, *, example: str = '"15 min"') -> float:
     Raises:
         InputError: It is no duration, or is negative.
     """
-    value = duration.total_seconds() if isinstance(duration, dt.timedelta) else duration
-    value = plain_values(value, rounds=False)
+    if isinstance(duration, dt.timedelta):
+        return duration_s(duration.total_seconds())
+    value = duration if isinstance(duration, str) else plain_values(duration, rounds=False)
     if isinstance(value, str):
-        with suppress(ValueError):
-            value = quantity(value, UNITS["s"], is_whole=False)
+        value = _seconds_in(value)
     if type(value) not in (int, float) or not 0 <= value <= math.inf:
         raise InputError(
             f"{duration!r} is no time: write one such as {example}, or seconds from 0 on"
         )
     return float(value)
+
+
+@lru_cache(maxsize=16)  # A loop repeats one text.
+def _seconds_in(text: str) -> float | None:
+    try:
+        return quantity(text, UNITS["s"], is_whole=False)
+    except ValueError:
+        return None
 
 
 class TownClock:

@@ -95,6 +95,12 @@ def test_limit_slows_a_running_charge_until_it_is_lifted():
     assert [row["limit_kw"] for row in run.power[:7]] == [44, 44, 5.5, 5.5, 5.5, 5.5, 44]
 
 
+def test_lifted_limit_lets_cars_draw_the_roofs_power_beside_that_of_the_connection():
+    scenario = mill(change=[{"at_s": 0, "set": "mill", "limit_w": "11 kW"}])
+    scenario["charger"][0] |= {"site_power_w": "11 kW", "sun": {"surplus_w": [5_000] * 24}}
+    assert tw.simulate(scenario).power[1]["kw"] == pytest.approx(16, abs=0.02)
+
+
 def test_check_fails_if_a_site_ignores_its_new_limit(monkeypatch):
     async def ignore(*_):
         pass

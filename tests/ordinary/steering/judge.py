@@ -78,7 +78,7 @@ class Judge:
                 yield f"{call}: still online"
             if row["closed"] != call.keys.get("closed", row["closed"]):
                 yield f"{call}: {row}"
-            if (row["limit_kw"] or 0) > call.keys.get("limit_w", math.inf) / 1000:
+            if (row["limit_kw"] or 0) > self.limit_w(call.subject, call.keys.get("limit_w")) / 1000:
                 yield f"{call}: {row}"
             if "price" in call.keys and row["online"]:
                 percent = 100 * row["price"] / float(call.keys["price"])
@@ -89,7 +89,7 @@ class Judge:
         """No quarter hour has more power than the highest limit in it."""
         for row in self.tables["power"]:
             limits_w = self.values("limit_w", row["seller"], row["hour"], row["hour"] + 0.25)
-            if None not in limits_w and row["kw"] > max(limits_w) / 1000 + 0.01:
+            if row["kw"] > max(self.limit_w(row["seller"], it) for it in limits_w) / 1000 + 0.01:
                 yield f"{row} is above {limits_w}"
 
     def closures(self):
@@ -100,6 +100,12 @@ class Judge:
             is_new = row["seller"] not in gates and not self.has_bought(row)
             if is_closed and is_new and row["ask"] is not None:
                 yield f"{row} although it was closed"
+
+    def limit_w(self, name, written_w):
+        """Return a limit. `site_power_w` is none, because cars may also draw a roof's power."""
+        sites = (site for site in self.scenario["charger"] if site["name"] == name)
+        is_lifted = written_w is None or written_w == next(sites)["site_power_w"]
+        return math.inf if is_lifted else written_w
 
     def has_bought(self, row):
         """Return whether a negotiation may continue an earlier sale."""
