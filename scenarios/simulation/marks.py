@@ -15,7 +15,7 @@ ROUNDING_S = 1e-6
 """How far a mark is behind its time, so that it also follows timers that were rounded up. [s]"""
 
 
-class Reader(Protocol):
+class RegularReader(Protocol):
     """Something that reads a simulation regularly, and changes nothing in it."""
 
     next_s: float
@@ -33,7 +33,7 @@ class Marks:
         self._changes = changes
         self._goal_s = math.inf
         self._mark_s = math.inf
-        self.readers: list[Reader] = []
+        self.readers: list[RegularReader] = []
         self.has_arrived = False
         """Whether the loop has stopped at its goal."""
         world.loop.on_mark = self._reach

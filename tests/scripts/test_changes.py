@@ -178,6 +178,12 @@ def test_failed_seller_is_offline_for_its_time_and_keeps_a_change_from_meanwhile
     assert paid(town.finish()) == {("anna", "mill"): 6.6}
 
 
+def test_site_has_no_price_in_the_quarter_hours_of_its_failure():
+    run = tw.simulate(mill(change=[{"at_s": "08:30", "fail": "mill", "for_s": "30 min"}]))
+    assert [row["price"] for row in run.power[:5]] == [0.3, 0.3, None, None, 0.3]
+    assert sum(sale["paid"] for sale in run.sales) == pytest.approx(6.6, abs=0.001)
+
+
 def test_first_called_change_drops_must_but_a_written_one_does_not():
     closing = {"at_s": 0, "set": "mill", "closed": True}
     scenario = mill(charging(starts_s="08:10", patience_s=0), must={"charge": 1})

@@ -18,7 +18,7 @@ from tangleway.lab.benchmarks.machine import chosen_engine, one_core
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result
 from tangleway.lab.benchmarks.rounds import Rounds
-from tangleway.lab.benchmarks.workload import Town
+from tangleway.lab.benchmarks.workload import BusyTown
 
 SECONDS = 0.3
 """Minimum duration of each measurement in a run. [s]"""
@@ -45,7 +45,7 @@ def run(options: Options) -> list[Result]:
     report = options.progress
     runs = options.runs
     report(0, runs, "signing")
-    known = Town().independent(BATCH_MAX)
+    known = BusyTown().independent(BATCH_MAX)
     new = _signed_by_new_keys(NEW_KEYS)
     few = known[:_PEER_RECORDS]
     pynacl = partial(_pynacl_rate, few)
@@ -78,7 +78,7 @@ def _pynacl_rate(records: Records) -> float:
 
 def _signed_by_new_keys(count: int) -> Records:
     """Sign records, each with a different key; they are well-formed, but no ledger accepts them."""
-    records = np.resize(Town(2).independent(2), count).copy()
+    records = np.resize(BusyTown(2).independent(2), count).copy()
     pairs = [KeyPair.from_seed(number.to_bytes(32, "little")) for number in range(count)]
     keys = b"".join(pair.public_key for pair in pairs)
     records["issuer"] = np.frombuffer(keys, np.uint8).reshape(count, -1)

@@ -25,7 +25,7 @@ from tangleway.lab.benchmarks.building_blocks import PEER
 from tangleway.lab.benchmarks.machine import chosen_engine, one_core
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
-from tangleway.lab.benchmarks.workload import AT_US, Town
+from tangleway.lab.benchmarks.workload import AT_US, BusyTown
 
 UNSIGNED = "rules.py without signatures"
 """Name of the reference for the rules: the same rules applied to single records, without checking
@@ -127,8 +127,8 @@ def _measure_rate(task: _Task, seconds: float) -> float:
 
 def _prepare_tasks(size: int) -> list[_Task]:
     """Return the reference task and all measured ones."""
-    town = Town()
-    hub_town = Town()
+    town = BusyTown()
+    hub_town = BusyTown()
     plain = town.independent(size)
     contended = hub_town.contended(size)
     few = plain[:_REFERENCE]
@@ -153,7 +153,7 @@ def _prepare_verifying(records: Records) -> Callable[[], None]:
     return work
 
 
-def _prepare_apply(town: Town, records: Records, *, known: bool) -> Callable[[], None]:
+def _prepare_apply(town: BusyTown, records: Records, *, known: bool) -> Callable[[], None]:
     ledger: Ledger = town.ledger()
     verified = np.ones(len(records), dtype=np.bool_) if known else None
 
@@ -164,7 +164,7 @@ def _prepare_apply(town: Town, records: Records, *, known: bool) -> Callable[[],
     return work
 
 
-def _prepare_reading(town: Town, records: Records) -> Callable[[], None]:
+def _prepare_reading(town: BusyTown, records: Records) -> Callable[[], None]:
     state = PlainLedger(town.genesis)
     for record in town.funding():
         assert not apply_one(state, record, AT_US), "the accounts are funded"
@@ -179,7 +179,7 @@ def _prepare_reading(town: Town, records: Records) -> Callable[[], None]:
     return work
 
 
-def _prepare_applying_singly(town: Town, records: Records) -> Callable[[], None]:
+def _prepare_applying_singly(town: BusyTown, records: Records) -> Callable[[], None]:
     state = PlainLedger(town.genesis)
     for record in town.funding():
         assert not apply_one(state, record, AT_US), "the accounts are funded"

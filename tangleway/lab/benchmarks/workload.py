@@ -44,7 +44,7 @@ class PlannedPayment:
     """The amount. [base units]"""
 
 
-class Town:
+class BusyTown:
     """Accounts, and payments between them in order.
 
     Args:

@@ -6,7 +6,7 @@ from ledger_core import PlainLedger, Records, Verdict, apply_one, parse_records
 from tangleway.lab.benchmarks.building_blocks import PEER
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.validator import INDEPENDENT, UNSIGNED, run, run_rules
-from tangleway.lab.benchmarks.workload import AT_US, Town
+from tangleway.lab.benchmarks.workload import AT_US, BusyTown
 
 
 @pytest.mark.heavy
@@ -42,18 +42,18 @@ def test_reference_ledger_rules_run_within_a_factor_of_20_of_a_bare_signature_ch
 
 
 def test_generated_workload_is_deterministic() -> None:
-    assert Town(5).independent(8).tobytes() == Town(5).independent(8).tobytes()
-    assert parse_records(Town(3).contended(4).tobytes()).shape == (4,)
+    assert BusyTown(5).independent(8).tobytes() == BusyTown(5).independent(8).tobytes()
+    assert parse_records(BusyTown(3).contended(4).tobytes()).shape == (4,)
 
 
-def _refusals(town: Town, records: Records) -> list[Verdict]:
+def _refusals(town: BusyTown, records: Records) -> list[Verdict]:
     state = PlainLedger(town.genesis)
     verdicts = [apply_one(state, record, AT_US) for record in [*town.funding(), *records]]
     return [verdict for verdict in verdicts if verdict != Verdict.ACCEPTED]
 
 
 def test_independent_and_contended_workloads_are_fully_accepted() -> None:
-    town, hub_town = Town(20), Town(20)
+    town, hub_town = BusyTown(20), BusyTown(20)
     assert _refusals(town, town.independent(64)) == []
     contended = hub_town.contended(64)
     assert _refusals(hub_town, contended) == []
@@ -62,7 +62,7 @@ def test_independent_and_contended_workloads_are_fully_accepted() -> None:
 
 def test_hub_account_in_the_contended_workload_spends_only_what_it_just_received() -> None:
     """The hub has no account before its first income, and is empty after every payment."""
-    town = Town(20)
+    town = BusyTown(20)
     contended = town.contended(8)
     ledger = town.ledger()
     assert ledger.apply(contended[1:2], at=AT_US).tolist() == [Verdict.UNKNOWN_ISSUER]
