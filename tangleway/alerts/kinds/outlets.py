@@ -97,8 +97,9 @@ METER_WRONG = AlertKind(
     cause="its meter has counted {counted_wh:.0f} Wh, but its power shows {expected_wh:.0f} Wh, so"
     " bills may be wrong",
     remedy="have the meter and its units checked",
-    meaning="An outlet's meter stands still, shows impossible values, or disagrees with its power."
-    " A disagreement ends after five minutes of charging in which both agree.",
+    meaning="An outlet's meter sends no values, stands still, shows impossible values, or disagrees"
+    " with its power. A silent meter keeps the alert until it reports a value. A disagreement ends"
+    " after five minutes of charging in which both agree.",
     steps="Check the meter's units in the settings, and have the meter checked. Until then, close"
     " the outlet with `tangleway site close OUTLET`. That lets a running charge go on, so also end"
     " it with `tangleway site stop OUTLET`.",

@@ -52,6 +52,7 @@ def test_station_fault_is_shown_after_a_site_restart_until_station_or_staff_clea
 
         stations[0].repair(1)
         stations[1].send_status = stations[2].send_status = lambda _: None
+        stations[1].repair(1)
         stations[1].reset("HardReset")
         command = msgspec.json.encode(SiteCommand(verb="resume", target="3"))
         await ask_agent_async(site_socket(garage._file, garage.site.name), command, within_s=30)
@@ -72,7 +73,7 @@ def test_changes_while_the_site_is_down_are_found_although_no_state_is_reported(
         await garage.until(20.01)
         stations = [garage.bays[each].station for each in (1, 2)]
         for each in stations:
-            each.break_down(1)
+            each.break_down(1, "InternalError")
         await rows(garage)
         await end_tasks(garage.kiosk_task, garage.seller_task)
         for each in stations:
@@ -84,7 +85,8 @@ def test_changes_while_the_site_is_down_are_found_although_no_state_is_reported(
     stays = [Stay(2, "nobody", 20, 22, 5), Stay(3, "nobody", 21, 22, 5)]
     night = Night(stays, habits=habits, driver=driver)
     after, reservations = watch(night, observe)
-    assert [each.state for each in after[:3]] == ["free", "plugged", "plugged"]
+    # The answer `Occupied` does not show that the second station was repaired.
+    assert [each.state for each in after[:3]] == ["free", "faulted", "plugged"]
     assert reservations == [None, None]
 
 
