@@ -12,6 +12,7 @@ import msgspec
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.left_out import RowFault
 from tangleway.table_readers.numbers import NumberColumn
+from tangleway.table_readers.stated_units import check_unit, unit_note
 from tangleway.table_readers.stays import Stays
 from tangleway.table_readers.tables import TableOptions, TextTable
 from tangleway.table_readers.units import WH
@@ -63,6 +64,7 @@ class _Interpretation(msgspec.Struct, frozen=True):
     """Returns the energy. [Wh]"""
     decimal: str
     """The decimal mark."""
+    unit: str
     step_wh: float
     """Resolution of the numbers. [Wh]"""
 
@@ -79,7 +81,7 @@ class EnergyColumn:
         stays: Reads arrivals and departures; None if their columns were not found.
 
     Raises:
-        PastFileError: The unit or the decimal mark is ambiguous.
+        PastFileError: The unit is not understood, or it or the decimal mark is ambiguous.
     """
 
     def __init__(
@@ -95,7 +97,14 @@ class EnergyColumn:
         self._options = options
         self._stays = stays
         names = ("energy",) if "energy" in positions else ("meter_start", "meter_end")
+        headings = [sheet.header[positions[name]] for name in names]
+        for heading in headings:
+            check_unit(heading, known=WH, usual="kWh")
         self._chosen = self._choose_interpretation(names)
+        # Many write `kW` for an energy. The size of the numbers then shows the unit.
+        assumed = "Wh" if self._chosen.unit == "wh" else "kWh"
+        self.unit_note = unit_note(headings[0], known=(*WH, "kw"), assumed=assumed)
+        """A sentence if the heading may state a unit that is not understood."""
         self.decimal = self._chosen.decimal
         """The decimal mark; empty if the values do not show it."""
         self._metered: _Interpretation | None = None
@@ -175,7 +184,10 @@ class EnergyColumn:
         for unit in units or (["kwh"] if in_cells else usual):
             step_wh = WH[unit] * 10.0 ** -min(number.decimals for number in numbers)
             yield _Interpretation(
-                _energy_reader(columns, numbers, WH[unit], in_cells=in_cells), mark, step_wh
+                _energy_reader(columns, numbers, WH[unit], in_cells=in_cells),
+                mark,
+                unit,
+                step_wh,
             )
 
     def _gives_same_energies(self, one: _Interpretation, other: _Interpretation) -> bool:

@@ -6,8 +6,9 @@ from itertools import islice
 from math import isclose
 
 from tangleway.table_readers.numbers import NumberColumn, is_empty
+from tangleway.table_readers.stated_units import not_understood, unknown_unit
 from tangleway.table_readers.tables import TextTable
-from tangleway.table_readers.units import MoneyUnit, money_unit
+from tangleway.table_readers.units import MoneyUnit, is_whole_money, money_unit
 from tangleway.table_readers.words import words_of
 
 Row = Sequence[str]
@@ -44,6 +45,8 @@ class PaymentColumn:
         """Number of sessions in other currencies."""
         self.has_positive = False
         """Whether any payment is above 0, so that a negative one is a refund."""
+        self.unit_note = ""
+        """A sentence if the heading may state a unit that is not understood."""
         if self._column < 0:
             return
 
@@ -58,6 +61,8 @@ class PaymentColumn:
 
         unit = money_unit(words_of(name))
         self._factor = unit.factor
+        if not unit.currency and (unknown := unknown_unit(name)) and not is_whole_money(unknown):
+            self.unit_note = not_understood(name, unknown, assumed="whole units of the currency")
         cells = (cell for cell in sheet.cells(self._column) if not is_empty(cell))
         self.currency = (
             unit.currency

@@ -7,6 +7,7 @@ from tangleway.table_readers.energies import POWER_W_MAX
 from tangleway.table_readers.hours import spread_sample
 from tangleway.table_readers.numbers import NumberColumn, is_empty, likely_decimal
 from tangleway.table_readers.questions import VALUE_LENGTH_MAX
+from tangleway.table_readers.stated_units import unit_note
 from tangleway.table_readers.tables import TableOptions, TextTable
 from tangleway.table_readers.words import words_of
 
@@ -49,6 +50,9 @@ class PowerColumn:
 
     def notes(self) -> Iterator[str]:
         """Yield notes on the rows that were read."""
+        assumed = "W" if self._unit_w == 1 else "kW"
+        if note := unit_note(self._name, known=("w", "watt", "kw"), assumed=assumed):
+            yield note
         if self._in_watts:
             yield (
                 f"column {self._name!r} looks like watts in {self._in_watts:,} of its rows, so"

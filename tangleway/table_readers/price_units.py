@@ -11,9 +11,16 @@ from tangleway.settings.prices_in_cents import PER_EURO
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.numbers import NumberColumn, is_empty
 from tangleway.table_readers.price_columns import PRICE_COLUMNS
+from tangleway.table_readers.questions import VALUE_LENGTH_MAX
 from tangleway.table_readers.tables import TableOptions, TextTable
-from tangleway.table_readers.units import MoneyUnit, money_unit
-from tangleway.table_readers.words import words_of
+from tangleway.table_readers.units import (
+    WHOLE_UNITS,
+    MoneyUnit,
+    is_price_unit,
+    is_whole_money,
+    money_unit,
+)
+from tangleway.table_readers.words import NAME_LENGTH_MAX, words_of
 
 PER_KWH_BELOW = 1.0
 """If three quarters of a file's prices are below this and no unit is given, they are taken as
@@ -31,8 +38,14 @@ TAXES = frozenset({"vat", "mwst", "tva", "iva", "btw", "moms"})
 """Words for taxes in a column's name. They show that the prices are for consumers, who pay for
 kilowatt-hours, often in cents."""
 
-_BEFORE_KWH = re.compile(r"(?:^|[(\[]|\bin) ?(?![A-Z]{3}\b)([^\W\d_]+)\.? ?/ ?(?i:kwh)")
-"""Matches what stands in the place of money, as in `(senti/kWh)`, but no currency code."""
+_BEFORE_KWH = re.compile(r"(?:^|[(\[]|\bin )\s?([^\s()\[\]/]+?)\.? ?(?:/|\bper\b) ?(?i:kwh)")
+"""Matches what stands in the place of money, as in `(senti/kWh)`."""
+
+_LAST_BEFORE_KWH = re.compile(r"([^\s()\[\]/_]+?)\.? ?/ ?(?i:kwh)")
+"""Matches a word that may stand for money, or may only describe the price: `Price senti/kWh`."""
+
+_FRACTION = re.compile(r"([^\s()\[\]/]+) ?(?:/|\b(?:per|pro)\b) ?([^()\[\]/,;]+)")
+"""Matches the two sides of a unit such as `EUR/100 kWh`."""
 
 _MONEY_OF_KWH = re.compile(r"(?:^|[(\[])([^()\[\]/]*)/ ?(?i:kwh)")
 """Matches all that stands for money, as in `Price (EUR senti/kWh)`."""
@@ -43,8 +56,8 @@ TAX_REMARKS = frozenset({"net", "netto", "gross", "brutto", "incl", "inkl", "exc
 RUPIAH_FROM = 200
 """Where the place's currency is unknown, higher prices in `Rp` are rupiah, and not Rappen."""
 
-WHOLE_UNITS = frozenset({"fr", "sfr", "francs", "franken", "rs", "token", "r", "rm"})
-"""Words for money that are no hundredths, although they do not show the currency."""
+PER_ENERGY = frozenset({"kwh", "mwh", "kw", "mw", "unit"})
+"""What a price may be for. Many leave out the hour, and a British unit is a kilowatt-hour."""
 
 
 class PriceUnit(msgspec.Struct, frozen=True):
@@ -98,8 +111,14 @@ def price_unit(
     # The text around a table may also name amounts of energy, which say nothing about prices.
     per_unit_words = tuple(word for word in about if word.startswith("per"))
     energy = next(filter(None, map(_energy_unit, (*words, per_unit_words))), "")
+    _check_energy_unit(name, texts)
     # An unknown word may mean cents, so only the size of the prices can show the unit.
-    unknown = "" if money.currency else next(filter(None, map(_unknown_money, texts)), "")
+    pattern = _LAST_BEFORE_KWH if middle >= PER_KWH_BELOW else _BEFORE_KWH
+    unknowns = (
+        _unknown_money(text, _BEFORE_KWH) or _unknown_money(text, pattern) for text in texts
+    )
+    is_settled = money.currency or is_price_unit(user_unit)
+    unknown = "" if is_settled else next(filter(None, unknowns), "")
     # Beside a currency, it is mostly a remark such as `spot`, unless the prices are too high.
     is_high = middle >= PER_KWH_BELOW * PER_EURO.get(money.currency, math.inf)
     if is_high and money.factor == 1 and not user_unit:
@@ -164,10 +183,35 @@ def price_numbers(
         raise
 
 
-def _unknown_money(text: str) -> str:
+def _check_energy_unit(name: str, texts: Sequence[str]) -> None:
+    """Refuse prices for another amount than a kWh or a MWh; the first text that states one counts.
+
+    Raises:
+        PastFileError: They are for another amount.
+    """
+    for text in texts:
+        if not {"perkwh", "permwh"}.isdisjoint(words_of(text)):
+            return
+        for money, amount in _FRACTION.findall(text[:NAME_LENGTH_MAX]):
+            words = words_of(amount)
+            is_price = money_unit((*words_of(money), "per")).currency and words
+            if is_price and words[0] not in PER_ENERGY and not money_unit(words).currency:
+                raise PastFileError(
+                    f"column {name!r} has prices for {amount.strip()[:VALUE_LENGTH_MAX]!r}, which"
+                    " is not understood: convert them to prices for a kWh or a MWh, and write"
+                    " that unit into the heading"
+                )
+
+
+def _unknown_money(text: str, pattern: re.Pattern[str]) -> str:
     """Return the word in the place of a unit's money, if it is no word for prices."""
-    words = (each for each in _BEFORE_KWH.findall(text) if each.lower() not in WHOLE_UNITS)
+    words = (each for each in pattern.findall(text[:NAME_LENGTH_MAX]) if _may_be_cents(each))
     return next((each for each in words if PRICE_COLUMNS[1].rank(each) is None), "")
+
+
+def _may_be_cents(word: str) -> bool:
+    is_number = word.replace(",", "").replace(".", "").isdigit()
+    return not (is_number or is_whole_money(word) or word.lower() in TAXES | TAX_REMARKS)
 
 
 def _unknown_beside_currency(text: str) -> str:

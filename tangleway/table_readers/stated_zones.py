@@ -56,13 +56,20 @@ _BARE_OFFSET = re.compile(r"(?<=[(\[])(?=[+\u2212-]\d\d:\d\d[)\]])")
 """Matches where `Start (+01:00)` lacks the word `UTC`."""
 
 _UNKNOWN_ZONE = re.compile(
-    r"(?<=[(\[])((?![DL]ST)[A-Z]{1,2}[SD]T|MSK|(Europe|America|Asia)/\w+"
-    r"|(?i:standard time|winter time|normalzeit|winterzeit))(?=[)\]])"
+    r"(?<=[(\[])(?:(?!(?:[DL]ST|LT)\b)[A-Z]{1,4}T|MSK|WIB|WITA|[+\u2212-]\d{1,4}"
+    r"|(?i:(?!local|charg|start|end|date|unix|epoch|clock)\w+(?: \w+)? time|normalzeit|winterzeit"
+    r"|sommerzeit))(?<!START)(?=[)\]])"
+    r"|(?<![^\W_])(?:(?![DL]ST|(?:LA|PA|PO|CO|TE)ST)[A-Z]{1,2}[SD]T|MSK)$"
+    r"|\b(?:Africa|America|Asia|Atlantic|Australia|Europe|Pacific|US)/\w+"
+    r"|(?:UTC|GMT) ?[+\u2212-] ?\d[\d:.,]*"
 )
-"""Matches a zone in a heading that has no certain meaning, such as `IST`."""
+"""Matches a zone in a heading that has no certain meaning, such as `IST` or `UTC+5.5`."""
 
 _PLACE = re.compile(r"\b[A-Z][A-Za-z]+/[A-Z][\w+/-]+")
-_OFFSET = re.compile(r"(?i:UTC|GMT|(?<=\d)/) ?([+\u2212-]) ?(1[0-4]|0?\d)(?::?([034][05]))?(?!\d)")
+_OFFSET = re.compile(
+    r"(?i:UTC|GMT|(?<=\d)/) ?([+\u2212-]) ?(1[0-4]|0?\d)(?::?([034][05])(?::00)?)?(?![:.,]?\d)"
+)
+_ANY_OFFSET = re.compile(r"(?i:UTC|GMT) ?[+\u2212-] ?\d{1,2}(?:[:.,]\d\d?)?(?![\d:.,/-]*\d)")
 _OFFSET_AND_CITY = re.compile(r"\((?:UTC|GMT)[^)]{0,7}\) (\w+)")
 """Matches Windows' `(UTC+01:00) Amsterdam`, which has summer time in spite of its offset."""
 
@@ -104,9 +111,24 @@ def stated_zone(heading: str, *, columns: Iterable[Column], title: str) -> State
     if zone := named_zone(heading):
         return StatedZone(zone)
     stated = next(_zones_of_columns(columns), None) or _zone_of_title(title[:TITLE_LENGTH_MAX])
-    if not any(stated) and (unknown := _UNKNOWN_ZONE.search(heading)):
-        return _not_understood(unknown[0])
-    return StatedZone() if stated.name == "UTC" and _LOCAL.search(heading) else stated
+    if stated.name == "UTC" and _LOCAL.search(heading):
+        stated = StatedZone()
+    if stated.note or not (unknown := _UNKNOWN_ZONE.search(heading.strip())):
+        return stated
+    # A zone with summer time explains an abbreviation, but a title's `UTC` may mean other times.
+    is_explained = stated.name and not stated.name.startswith(("UTC", "Etc/"))
+    return stated if is_explained else StatedZone(stated.name, _not_understood(unknown[0]).note)
+
+
+def other_zone_note(heading: str, *, zone: str) -> str:
+    """Return a sentence if the heading of further times states another zone than `zone`."""
+    stated = stated_zone(heading, columns=(), title="")
+    if stated.name in {"", zone}:
+        return stated.note
+    return (
+        f"the time zone of column {heading!r} is not that of the starts, so it has no effect: write"
+        " all times in one zone"
+    )
 
 
 def zone_of_table(sheet: TextTable, heading: str) -> StatedZone:
@@ -141,7 +163,9 @@ def _zone_in_text(text: str, *names: Iterable[tuple[str, str]]) -> str:
             return place
     if not re.search(rf"\b({_UTC})\b", text):
         return ""
-    return zone_with_offsets(_offsets_s(text) or {0})
+    if not (offsets_s := _offsets_s(text)) and _ANY_OFFSET.search(text):
+        return ""  # An offset that is not understood is not 0.
+    return zone_with_offsets(offsets_s or {0})
 
 
 def _offsets_s(text: str) -> set[int]:

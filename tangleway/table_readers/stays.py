@@ -12,7 +12,7 @@ from tangleway.table_readers.numbers import NumberColumn, is_empty
 from tangleway.table_readers.questions import VALUE_LENGTH_MAX
 from tangleway.table_readers.row_zones import local_zone, zone_in, zone_of_offsets
 from tangleway.table_readers.session_columns import CLOCK_COLUMNS, DURATION
-from tangleway.table_readers.stated_zones import named_zone, zone_of_table
+from tangleway.table_readers.stated_zones import named_zone, other_zone_note, zone_of_table
 from tangleway.table_readers.tables import TableOptions, TextTable
 from tangleway.table_readers.times import (
     UNITS_S,
@@ -138,6 +138,9 @@ class Stays:
         if not (named or time.is_zoned or "zone" in self._positions):
             clock = sheet.header[self._positions.get("start_clock", column)]
             named, self.zone_note = zone_of_table(sheet, f"{start} {clock}")
+        if "end" in self._positions and not (time.is_zoned or "zone" in self._positions):
+            end = sheet.header[self._positions["end"]]
+            self.zone_note = self.zone_note or other_zone_note(end, zone=named)
         self.is_zoned = time.is_zoned or named == "UTC"
         self.mixes_zones = time.mixes_zones
 

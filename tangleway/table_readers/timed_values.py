@@ -13,6 +13,7 @@ from tangleway.table_readers.price_columns import CLOCK_COLUMN, TIME_COLUMN
 from tangleway.table_readers.prices import RowTimes, values_by_time
 from tangleway.table_readers.series import usual_step_s, with_full_dates
 from tangleway.table_readers.sheets import read_sheet
+from tangleway.table_readers.stated_units import check_unit, unit_note
 from tangleway.table_readers.tables import TableOptions, TextTable
 from tangleway.table_readers.times import TimeColumn
 from tangleway.table_readers.words import words_of
@@ -109,13 +110,15 @@ def read_load(table: str | TextTable, options: TableOptions) -> TimedValues:
     name = sheet.header[column]
     cells = [row[column] if column < len(row) else "" for row in sheet.rows()]
     number = NumberColumn(name, cells, decimal=options.decimal)
+    check_unit(name, known=_KILO, usual="kW")
     unit = next((each for each in (number.unit.lower(), *words_of(name)) if each in _KILO), "kw")
     factor = _KILO[unit]
     if unit.endswith("h"):
         factor *= 3_600 / (usual_step_s(sorted(set(filter(None, starts_s)))) or 3_600)
     values = [None if value is None else value * factor for value in map(number.read, cells)]
     load = _timed_values(starts_s, values, name=f"column {name!r}", is_zoned=times.is_zoned)
-    notes = (*load.notes, *filter(None, [times.note]))
+    about_unit = "" if number.unit.lower() in _KILO else unit_note(name, known=_KILO, assumed="kW")
+    notes = (*load.notes, *filter(None, [times.note, about_unit]))
     return msgspec.structs.replace(
         load, zone=times.zone, is_numbered=times.is_numbered, notes=notes
     )

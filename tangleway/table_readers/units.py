@@ -1,6 +1,7 @@
 """Names of units of energy and money in columns and cells."""
 
 import re
+import unicodedata
 from collections.abc import Sequence
 
 import msgspec
@@ -42,6 +43,9 @@ stands for any of them."""
 _SHORT = frozenset({"p", "c", "gr", "rp", "sent", "hal", "filler"})
 """Words that mean money only in front of a unit of energy, as in `p/kWh` and `c€/kWh`."""
 
+WHOLE_UNITS = frozenset({"fr", "sfr", "francs", "franken", "rs", "token", "r", "rm"})
+"""Words for money that are no hundredths, although they do not show the currency."""
+
 
 class MoneyUnit(msgspec.Struct, frozen=True):
     """The unit of an amount."""
@@ -78,6 +82,14 @@ def money_unit(words: Sequence[str], own: str = "") -> MoneyUnit:
     if hundredth == "EUR" and sign:  # Dollars have cents, too.
         hundredth = sign
     return MoneyUnit(code or hundredth or sign, 0.01 if hundredth else 1.0)
+
+
+def is_whole_money(text: str) -> bool:
+    """Return whether a word that `money_unit` does not know is surely no hundredth, like `KES`."""
+    is_sign = len(text) == 1 and unicodedata.category(text) == "Sc"
+    return (
+        is_sign or text.lower().rstrip(".") in WHOLE_UNITS or bool(re.fullmatch("[A-Z]{3}", text))
+    )
 
 
 def is_price_unit(text: str) -> bool:

@@ -51,6 +51,17 @@ async def test_cp1252_file_is_read_and_each_new_corruption_is_logged(tmp_path: P
     assert [each["event"] for each in reported] == ["cannot read the energy prices"] * 2
 
 
+async def test_stray_byte_keeps_the_last_prices_and_raises_an_alert(tmp_path: Path) -> None:
+    path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
+    good = "Time;øre/kWh\n2024-01-01 00:00;45\n2024-01-01 01:00;40\n".encode()
+    path.write_bytes(good)
+    prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
+    path.write_bytes(good + "© Strøm AS\n".encode("cp1252"))
+
+    assert prices.ahead()[0] == pytest.approx(0.45)
+    assert "its earlier prices hold: in prices.csv, line 4 is not UTF-8" in prices.alert
+
+
 @pytest.mark.heavy
 async def test_excel_workbook_is_read_in_the_background_while_old_prices_apply(
     tmp_path: Path,

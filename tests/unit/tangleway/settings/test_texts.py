@@ -68,7 +68,8 @@ def test_odd_text_is_read_as_it_was_written() -> None:
         for encoding in ("utf-8", "utf-8-sig", "utf-16"):
             assert text_of(text.encode(encoding)) == text
             assert text_of(text.encode(encoding), WESTERN) == text
-        assert text_of(text.encode("cp1252"), WESTERN) == text
+        # A first pair such as `Ä€` would also be a letter in UTF-8.
+        assert text_of(f"ä {text}".encode("cp1252"), WESTERN) == f"ä {text}"
 
 
 def test_markdown_code_fence_around_the_settings_is_ignored(tmp_path: Path) -> None:

@@ -214,6 +214,10 @@ def test_file_changes_are_reloaded_and_an_unreadable_file_keeps_the_old_members(
     path.write_text("Anna,04AABB01")
     assert len(members.content().rows) == 1
 
+    path.write_bytes("Jörg,04AABB02\n".encode() + "Zoë,04AABB03".encode("cp1252"))
+    assert [each.name for each in members.content().rows] == ["Anna"]
+    assert "line 2 is not UTF-8 text" in members.content().problems[0]
+
     path.unlink()
     path.mkdir()
     assert len(members.content().rows) == 1
