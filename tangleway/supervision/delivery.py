@@ -28,7 +28,8 @@ BODY_SIZE_MAX = 4_000
 """Maximum size of plain text: ntfy turns more than 4,096 bytes into an attachment. [bytes]"""
 
 APPRISE_TIMEOUT_S = 60.0
-"""Time limit for Apprise, which may wait as long as a service asks it to. [real s]"""
+"""How long to wait for Apprise. It waits as long as a service asks it to, and then tries again by
+itself, so its attempt may outlast this. [real s]"""
 
 WEBHOOK = re.compile(
     r"https?://(hooks\.slack(-gov)?\.com/(services|workflows|triggers)/"
@@ -65,16 +66,13 @@ def send_test_notification(address: str, sender: str) -> str:
 
 def deliver(address: str, message: Message, *, now_us: Callable[[], int]) -> Failure | None:
     """Send a notification; return None if it was accepted. This blocks, so use a thread."""
-    if _is_for_apprise(address):
-        try:
-            sending = DaemonExecutor().submit(_by_apprise, address, message, now_us)
-            return sending.result(APPRISE_TIMEOUT_S)
-        except TimeoutError:
-            return Failure(f"no answer within {APPRISE_TIMEOUT_S:g} s")
-        except _UnusableError as error:
-            if not _is_web_address(address):
-                return Failure(str(error))
-    return _post_text(address, message, now_us)
+    if not _is_for_apprise(address):
+        return _post_text(address, message, now_us)
+    sending = DaemonExecutor().submit(_by_apprise_or_as_text, address, message, now_us)
+    try:
+        return sending.result(APPRISE_TIMEOUT_S)
+    except TimeoutError:
+        return Failure(f"no answer within {APPRISE_TIMEOUT_S:g} s", late_result=sending)
 
 
 def address_failure(address: str) -> Failure | None:
@@ -101,6 +99,17 @@ def _is_for_apprise(address: str) -> bool:
 
 def _system_time_us() -> int:
     return time.time_ns() // 1_000
+
+
+def _by_apprise_or_as_text(
+    address: str, message: Message, now_us: Callable[[], int]
+) -> Failure | None:
+    try:
+        return _by_apprise(address, message, now_us)
+    except _UnusableError as error:
+        if not _is_web_address(address):
+            return Failure(str(error))
+    return _post_text(address, message, now_us)
 
 
 def _by_apprise(address: str, message: Message | None, now_us: Callable[[], int]) -> Failure | None:

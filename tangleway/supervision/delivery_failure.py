@@ -1,5 +1,6 @@
 """The result of a notification that has not reached all of its recipients."""
 
+from concurrent.futures import Future
 from typing import NamedTuple
 
 
@@ -12,3 +13,5 @@ class Failure(NamedTuple):
     retry_after_s: float = 0
     is_partial: bool = False
     """Whether other recipients have received it, so that it must not be repeated."""
+    late_result: "Future[Failure | None] | None" = None
+    """The attempt, if it has only run out of time. It goes on, and may still succeed."""

@@ -1,7 +1,9 @@
 """A notification reaches each recipient once, and a refusing service is left in peace."""
 
+import asyncio
 import ssl
 import threading
+from concurrent.futures import Future
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from unittest.mock import patch
@@ -15,8 +17,9 @@ from requests.adapters import HTTPAdapter
 from tangleway.alerts.alert import Alert
 from tangleway.basics.http_requests import ANSWER_S
 from tangleway.runtime.clock import ManualClock
-from tangleway.supervision import apprise_services
+from tangleway.supervision import apprise_services, delivery
 from tangleway.supervision.delivery import address_failure, send_test_notification
+from tangleway.supervision.delivery_failure import Failure
 from tangleway.supervision.mail_addresses import SPELLING
 from tangleway.supervision.notifier import Notifier, Recipient
 from tests.integration.support.certificates import make_certificate
@@ -113,6 +116,105 @@ async def test_service_is_not_asked_again_before_its_retry_after(scheme):
         finally:
             server.shutdown()
     assert len(requests) == 2
+
+
+class SlowService:
+    """Stands for a plugin of Apprise that waits, and a notifier whose time limit it outlasts."""
+
+    def __init__(self):
+        self.clock = ManualClock()
+        self.attempts = []
+        self.notifier = Notifier(
+            Recipient("mill", DISCORD, 120),
+            clock=self.clock,
+            log=structlog.get_logger(),
+            save=lambda _: None,
+        )
+
+    def deliver(self, _address, message, **_):
+        self.attempts.append((message.is_end, result := Future()))
+        return Failure("no answer within 60 s", late_result=result)
+
+    async def play(self, alerts, minutes):
+        with patch("tangleway.supervision.notifier.deliver", self.deliver):
+            for _ in range(minutes):
+                await self.notifier.update(alerts)
+                await self.clock.advance(60)
+        return [is_end for is_end, _ in self.attempts]
+
+    def finish(self, failure=None):
+        self.attempts[-1][1].set_result(failure)
+
+
+async def test_late_success_counts_for_an_alert_and_for_its_end():
+    service = SlowService()
+    assert await service.play([ALERT], 20) == [False]
+    assert service.notifier.is_failing
+    service.finish()
+    assert await service.play([ALERT], 20) == [False]
+    assert not service.notifier.is_failing
+
+    assert await service.play([], 20) == [False, True]
+    service.finish()
+    assert await service.play([], 20) == [False, True]
+
+
+async def test_alert_that_returns_while_its_end_is_on_the_way_is_sent_again():
+    service = SlowService()
+    await service.play([ALERT], 5)
+    service.finish()
+    await service.play([], 10)
+    assert await service.play([ALERT], 5) == [False, True]
+    service.finish()
+    assert await service.play([ALERT], 5) == [False, True, False]
+
+
+async def test_late_failure_is_retried_and_an_attempt_that_hangs_is_given_up_after_a_day():
+    service = SlowService()
+    await service.play([ALERT], 5)
+    service.finish(Failure("HTTP status 500", is_refusal=True))
+    assert await service.play([ALERT], 5) == [False] * 2
+    await service.clock.advance(86_400)
+    assert await service.play([ALERT], 5) == [False] * 3
+
+
+async def test_alert_arrives_once_after_discords_rate_limit(monkeypatch):
+    statuses = []
+    may_answer = threading.Event()
+
+    class Discord(BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            statuses.append(204 if statuses else 429)
+            if len(statuses) > 1:  # The plugin's own retry outlasts the time limit.
+                may_answer.wait()
+            self.send_response(statuses[-1])
+            self.send_header("Retry-After", "1")
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    def to_stand_in(adapter, request, send=HTTPAdapter.send, **options):
+        request.url = f"http://127.0.0.1:{server.server_port}/"
+        return send(adapter, request, **options | {"proxies": {}})
+
+    monkeypatch.setattr(HTTPAdapter, "send", to_stand_in)
+    monkeypatch.setattr(delivery, "APPRISE_TIMEOUT_S", 0.01)
+    with ThreadingHTTPServer(("127.0.0.1", 0), Discord) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            notifier = await play(DISCORD, 9)
+            may_answer.set()
+            async with asyncio.timeout(30):
+                while not notifier.has_posted(ALERT):
+                    await notifier.update([ALERT])
+                    await asyncio.sleep(0.05)
+        finally:
+            may_answer.set()
+            server.shutdown()
+    assert (statuses, kinds_of(notifier)) == ([429, 204], [])
 
 
 def request_to(address):
