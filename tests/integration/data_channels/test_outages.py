@@ -8,11 +8,13 @@ import signal
 import subprocess
 import time
 from pathlib import Path
+from random import Random
 
 import pytest
 
 from tangleway.extras.channels import Publisher
-from tangleway.runtime import MemoryBroker, MemoryLink, SystemClock
+from tangleway.runtime import BrokerLink, BrokerSettings, MemoryBroker, MemoryLink, SystemClock
+from tangleway.runtime.links.broker_link import WAITING_MESSAGES_MAX
 from tests.golden.stranger_channels import judge
 from tests.integration.data_channels.data_bench import Cable
 from tests.integration.support.whole_site import released_sources
@@ -118,6 +120,30 @@ async def test_reader_reports_what_a_publisher_without_history_has_sent_during_i
         cable.is_in = True
         await reader.tells("3 messages between")
     assert reader.lines == ["1"]
+
+
+@pytest.mark.parametrize("has_history", [True, False])
+async def test_burst_before_a_slow_first_connection_is_fetched_or_reported(bench, has_history):
+    readings = [str(number) for number in range(WAITING_MESSAGES_MAX)]
+    reader = await bench.reader()
+    async with Cable(bench.port).laid() as cable:
+        cable.is_in = False
+        clock = SystemClock()
+        link = BrokerLink(BrokerSettings(url=cable.url), clock=clock, chance=Random(1), log=None)
+        keep = bench.folder / "air.jsonl" if has_history else None
+        publisher = Publisher(
+            "air", network="street", key_pair=bench.key_pair, link=link, clock=clock, keep=keep
+        )
+        async with link, publisher:
+            for each in readings:
+                publisher.publish(each.encode())
+                publisher.end_slice()
+            cable.is_in = True
+            await reader.prints(readings[-1])
+
+    missed = sum(map(int, re.findall(r"(\d+) messages between", reader.err)))
+    assert len(reader.lines) + missed == len(readings)
+    assert (reader.lines == readings) is has_history
 
 
 @pytest.mark.parametrize("is_new", slow_after(1, [True, False]), ids=["publisher", "reader"])
