@@ -39,7 +39,6 @@ EXCEPTIONS = {
         "test_joined_site_with_its_own_key_file_creates_no_second_key_or_journal",
         "test_network_converted_to_three_machines_serves_old_cards_after_a_node_freezes",
         "test_a_leader_whose_promotion_fails_is_replaced",
-        "test_patroni_fails_over_twice_without_losing_payments",
         "test_outdated_primary_waking_after_its_successor_died_erases_no_payment",
         "test_finality_stops_and_the_run_fails_if_one_of_two_required_validators_dies",
         "test_scenario_that_loses_the_node_operator_continues_with_a_successor_node",
