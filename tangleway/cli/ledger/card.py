@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from typing import Annotated
@@ -21,11 +21,12 @@ from ledger_core import (
 from tangleway.basics.commands import command_line
 from tangleway.basics.private_files import write_new_private
 from tangleway.basics.terminal_lines import remark, say, say_json
-from tangleway.buying import PrepaidCard, write_card
+from tangleway.buying import PrepaidCard, read_card, write_card
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.ledger.credit import NetworkFolder, read_treasury
-from tangleway.cli.wallet.finality import NoWait, pay_finally
+from tangleway.cli.wallet.finality import NoWait, final_payment
 from tangleway.cli.wallet.node import pay_written
+from tangleway.cli.wallet.unreported import PaymentOrder
 from tangleway.node.cosigning import policy_settings
 from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
 from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
@@ -113,11 +114,13 @@ def card(
 
     holder = None if name is None else checked_name(name, network=network.name)
     sale = _CardSale(folder, network, output=output, qr=qr, holder=holder, broker=broker)
+    payer = read_treasury(folder, treasury)
+    is_repeated = sale.continue_unreported(payer, amount)
     address = sale.address
     try:
-        sale.sell(read_treasury(folder, treasury), amount, no_wait=no_wait)
+        sale.sell(payer, amount, no_wait=no_wait)
     finally:
-        if listed_as and sale.card:
+        if listed_as and sale.card and not is_repeated:
             _add_customer(folder, address, listed_as)
 
     if json and sale.card:
@@ -159,18 +162,33 @@ class _CardSale:
         payee = self.holder or self.address
         return shlex.join(["tangleway", "ledger", "credit", str(self.folder), payee, amount])
 
+    def _order(self, treasury: KeyPair, payee: KeyPair, amount: str) -> PaymentOrder:
+        typed = provisional_amount(amount)
+        return PaymentOrder(self.network.name, treasury.public_key, payee.public_key, typed)
+
+    def continue_unreported(self, treasury: KeyPair, amount: str) -> bool:
+        """Take over the card of an earlier command whose result is open; return whether it is."""
+        with suppress(InputError):  # The file is missing, or `sell` refuses to replace it.
+            card = read_card(self.output)
+            if self._order(treasury, card.key_pair, amount).saved() is not None:
+                self.card = card
+                self.key = card.key_pair
+        return self.card is not None
+
     def sell(self, treasury: KeyPair, amount: str, *, no_wait: bool) -> None:
         """Save the card and pay it. It is removed again only if certainly nothing was paid."""
         undo = ExitStack()
+        order = self._order(treasury, self.key, amount)
 
         async def pay(teller: Teller) -> Payment:
-            self._save(undo)  # before the payment, because a lost key is lost money
+            if self.card is None:
+                self._save(undo)  # before the payment, because a lost key is lost money
             return await pay_written(teller, treasury, self.key.public_key, amount=amount)
 
         try:
-            pay_finally(
-                self.network.node.asked_by(treasury), self.network.name, pay, no_wait=no_wait
-            )
+            # Once the card has its money, its file keeps the command from paying again.
+            with final_payment(self.network.node.asked_by(treasury), order, pay, no_wait=no_wait):
+                pass
         except (PaymentUnknownError, KeyboardInterrupt):
             if self.card is None:
                 raise

@@ -1,5 +1,6 @@
 """The verb `ledger cash-out`: returns money to the treasury, whose owner pays it by bank."""
 
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from typing import Annotated, NamedTuple
@@ -20,9 +21,10 @@ from tangleway.accounting.month_books import REFERENCE_DIGITS
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.buying import read_card
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.wallet.finality import NoWait, pay_finally
+from tangleway.cli.wallet.finality import NoWait, final_payment
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.cli.wallet.report import payment_facts
+from tangleway.cli.wallet.unreported import PaymentOrder
 from tangleway.node import LedgerClient
 from tangleway.operations.folders.card_node import node_of_card
 from tangleway.operations.folders.network_folder import KnownNetwork, node_in
@@ -73,25 +75,37 @@ def cash_out(
     network = owner.network.name
     treasury, balances, held = run_with_node(node, network, partial(_look_up, owner=owner))
 
-    made = []
-    for name, share in _shares(amount, balances).items():
-        payer = owner.accounts[name]
-        pay = partial(Teller.pay, payer=payer, payee=treasury, amount=share)
-        payment = pay_finally(node.asked_by(payer), network, pay, no_wait=no_wait)
-        facts = payment_facts(payment, payer.public_key, treasury, network=network)
-        reference = facts["id"][:REFERENCE_DIGITS]
-        made.append({"name": name, "reference": reference, **facts})
-        if not json:
-            verb = "sent" if no_wait else "cashed out"
-            say(f"{name} has {verb} {format_money(share)}, with the reference {reference}")
+    typed = None if amount == "all" else currency_in_use().parse(amount)
+    orders = {
+        name: PaymentOrder(network, payer.public_key, b"", typed)
+        for name, payer in owner.accounts.items()
+    }
+    # The balances lack what an earlier command has paid, so its own shares count.
+    saved = {name: order.saved() for name, order in orders.items()}
+    shares = {name: int(each["amount"]) for name, each in saved.items() if each is not None}
 
-    if not json:
-        for name, each in held.items():
-            if each:
-                say(f"{name} also has {each}")
-    if json:
-        say_json({"schema": "tangleway.ledger.cash-out/1", "cash_outs": made}, indent=2)
-    elif made:
+    made = []
+    with ExitStack() as unreported:
+        for name, share in (shares or _shares(amount, balances)).items():
+            payer = owner.accounts[name]
+            pay = partial(Teller.pay, payer=payer, payee=treasury, amount=share)
+            payment = unreported.enter_context(
+                final_payment(node.asked_by(payer), orders[name], pay, no_wait=no_wait)
+            )
+            facts = payment_facts(payment, payer.public_key, treasury, network=network)
+            reference = facts["id"][:REFERENCE_DIGITS]
+            made.append({"name": name, "reference": reference, **facts})
+            if not json:
+                verb = "sent" if no_wait else "cashed out"
+                say(f"{name} has {verb} {format_money(share)}, with the reference {reference}")
+        if json:
+            say_json({"schema": "tangleway.ledger.cash-out/1", "cash_outs": made}, indent=2)
+            return
+
+    for name, each in held.items():
+        if each:
+            say(f"{name} also has {each}")
+    if made:
         say("the treasurer finds it in the month's statement, which shows what is due to you")
     else:
         say("there is nothing to cash out")
@@ -141,9 +155,9 @@ def owner_at(path: Path) -> AccountOwner:
         if site.has_own_ledger:
             raise InputError(f"{path} has joined no network, so no treasurer owes it anything")
         sellers = [site.load(each, _Seller, is_part=True) for each in site.sellers]
-        return AccountOwner(
-            *joined_network(site), {each.name: read_key(each.key_file) for each in sellers}
-        )
+        keys = {each.name: read_key(each.key_file) for each in sellers}
+        by_account = {key.public_key: (name, key) for name, key in keys.items()}  # each only once
+        return AccountOwner(*joined_network(site), dict(by_account.values()))
 
     file = _settings_in(path) if path.is_dir() else path
     if "key" in read_table(file):

@@ -27,8 +27,9 @@ from tangleway.buying import PrepaidCard, read_card
 from tangleway.cli.arguments.lazy_verbs import lazy_group
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.wallet import report, secrets
-from tangleway.cli.wallet.finality import NoWait, pay_finally
+from tangleway.cli.wallet.finality import NoWait, final_payment
 from tangleway.cli.wallet.node import pay_written, run_with_node
+from tangleway.cli.wallet.unreported import PaymentOrder
 from tangleway.node import LedgerClient
 from tangleway.operations.folders.card_node import node_of_card
 from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
@@ -399,16 +400,18 @@ def pay_and_report(
             return run_with_node(network.node.asked_by(payer), network.name, look)[0].held
         return None
 
+    typed = None if amount == ALL else provisional_amount(amount)
+    order = PaymentOrder(network.name, payer.public_key, payee, typed)
     try:
-        payment = pay_finally(network.node.asked_by(payer), network.name, pay, no_wait=no_wait)
+        with final_payment(network.node.asked_by(payer), order, pay, no_wait=no_wait) as payment:
+            facts = report.payment_facts(payment, payer.public_key, payee, network=network.name)
+            held = held_money_of_payer() if amount == ALL and not json else None
+            lines = report.payment_lines(facts, is_final=not no_wait, held=held)
+            _print_facts("send", facts, lines, json=json)
     except PaymentDeclinedError as error:
         if error.verdict is Verdict.INSUFFICIENT_FUNDS and (held := held_money_of_payer()):
             remark(f"tangleway: the account also has {held}")
         raise
-    facts = report.payment_facts(payment, payer.public_key, payee, network=network.name)
-    held = held_money_of_payer() if amount == ALL and not json else None
-    lines = report.payment_lines(facts, is_final=not no_wait, held=held)
-    _print_facts("send", facts, lines, json=json)
 
 
 @verbs.command(epilog="Example: tangleway wallet history --node tcp://127.0.0.1:5600 --node-key …")

@@ -181,6 +181,33 @@ def test_after_ctrl_c_each_payment_is_named_with_a_command_that_looks_it_up(tmp_
     assert answers == ["the payment is final\n"] * 3, "only its parties see the sum"
 
 
+def test_commands_that_have_ended_with_exit_code_3_pay_once_if_repeated(tmp_path, monkeypatch):
+    lines = (
+        "ledger credit street Ben 15",
+        "ledger cash-out anna.toml 12",  # The rest is too little for a second one.
+        "ledger card street 5 -o carl.toml --name Carl",
+    )
+    with owners_in(tmp_path, monkeypatch) as town:
+        town.found("city")
+        town.type("ledger card street 20 -o anna.toml --name Anna")
+        town.type("ledger card street 20 -o ben.toml --name Ben")
+        town.stop("city")
+        with monkeypatch.context() as patch:
+            patch.setattr("tangleway.cli.wallet.finality.FINAL_TIMEOUT_S", 0.1)
+            assert [attempt(each).returncode for each in lines * 2] == [3] * 6
+        town.type("validator --name city --join street/invitation.toml &")
+        for done in map(attempt, lines):
+            assert (done.returncode, "nothing new was paid" in done.stderr) == (0, True), done
+
+        def balances():
+            cards = ("anna", "ben", "carl")
+            return [town.facts(f"wallet show --card {it}.toml")["balance"] // EURO for it in cards]
+
+        assert balances() == [8, 35, 5]
+        assert [attempt(each).returncode for each in lines] == [0, 4, 2]
+        assert balances() == [8, 50, 5]
+
+
 def due(town, options=""):
     return {
         it["reference"]: it["amount"]

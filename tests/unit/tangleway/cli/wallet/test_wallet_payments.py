@@ -2,10 +2,13 @@
 
 import asyncio
 import json
+import re
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import NoReturn, Self
+from unittest.mock import patch
 
 import pytest
 
@@ -13,6 +16,7 @@ from ledger_core import KeyPair, hold, record_ids, release
 from tangleway.cli.command import run_command
 from tangleway.cli.wallet import commands as wallet, node as wallet_node, secrets as wallet_secrets
 from tangleway.cli.wallet.report import AccountMoney, entry_lines
+from tangleway.operations.folders.network_folder import KnownNetwork
 from tangleway.operations.networks.addresses import node_address
 from tangleway.runtime import HeldMoney
 from tangleway.settings import write_key
@@ -60,6 +64,7 @@ def ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> MemoryClient:
     cheap = Cost(operations=1, memory_bytes=8192)
     monkeypatch.setattr(wallet, "create_keystore", partial(create_keystore, cost=cheap))
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setenv(wallet_secrets.PASSWORD_VARIABLE, "correct horse battery")
     write_secret(tmp_path / "words", WORDS.encode())
     words = str(tmp_path / "words")
@@ -200,7 +205,7 @@ def test_slow_node_causes_a_waiting_message(monkeypatch: pytest.MonkeyPatch) -> 
     assert said == ["tangleway: waiting for the node at tcp://127.0.0.1:9 …"]
 
 
-def test_interrupted_payment_prints_a_warning_against_paying_again(
+def test_interrupted_payment_says_that_it_can_be_repeated(
     ledger: MemoryClient, monkeypatch: pytest.MonkeyPatch, capsys: Output
 ) -> None:
 
@@ -210,4 +215,85 @@ def test_interrupted_payment_prints_a_warning_against_paying_again(
     monkeypatch.setattr(ledger, "submit", interrupted)
     with pytest.raises(asyncio.CancelledError):
         run("send", own(1), "0.000005")
-    assert "before you pay again" in capsys.readouterr().err
+    assert "repeat this command, which pays nothing twice" in capsys.readouterr().err
+
+
+def interrupt(ledger: MemoryClient, amount: str, *, is_accepted: bool) -> None:
+    """Interrupt a payment after or before the node has got it."""
+    submit = ledger.submit
+
+    async def interrupted(records) -> NoReturn:
+        if is_accepted:
+            await submit(records)
+        raise asyncio.CancelledError
+
+    with patch.object(ledger, "submit", interrupted), pytest.raises(asyncio.CancelledError):
+        run("send", own(1), amount)
+
+
+def received(ledger: MemoryClient) -> int:
+    return ledger.ledger.balance(ACCOUNT_GROUP.account(1).public_key)
+
+
+@pytest.mark.parametrize("later_s", [0, 3_600])
+@pytest.mark.parametrize("is_accepted", [True, False])
+async def test_repeated_command_pays_once_and_only_the_next_one_pays_again(
+    ledger: MemoryClient, capsys: Output, is_accepted: bool, later_s: int
+) -> None:
+    await asyncio.to_thread(interrupt, ledger, "0.000005", is_accepted=is_accepted)
+    await ledger.clock.sleep(later_s)
+    capsys.readouterr()
+
+    assert await asyncio.to_thread(run, "send", own(1), "00.000005") == 0
+    said = re.search(r"nothing new was paid.* on \d{4}-.* pays again", capsys.readouterr().err)
+    assert (received(ledger), bool(said)) == (5, is_accepted)
+
+    assert await asyncio.to_thread(run, "send", own(1), "0.000005") == 0
+    assert (received(ledger), "nothing new" in capsys.readouterr().err) == (10, False)
+
+
+def test_another_amount_is_no_repetition(ledger: MemoryClient) -> None:
+    interrupt(ledger, "0.000005", is_accepted=True)
+    assert run("send", own(1), "0.000003") == run("send", own(1), "0.000005") == 0
+    assert received(ledger) == 8
+
+
+def test_repeated_sweep_shows_its_first_payment(ledger: MemoryClient, capsys: Output) -> None:
+    interrupt(ledger, "all", is_accepted=True)
+    capsys.readouterr()
+    assert run("send", own(1), "all", "--json") == 0
+    assert json.loads(capsys.readouterr().out)["amount"] == received(ledger) == 20
+
+
+def test_equal_commands_at_the_same_time_all_pay(ledger: MemoryClient, tmp_path: Path) -> None:
+    def send(_: int) -> None:
+        network = KnownNetwork(NETWORK, node_address(NODE[1], NODE[3]))
+        payee = ACCOUNT_GROUP.account(1).public_key
+        wallet.pay_and_report(
+            network, ACCOUNT_GROUP.main, payee, amount="0.000005", no_wait=False, json=True
+        )
+
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(send, range(3)))
+    assert received(ledger) == 15
+    assert not list(tmp_path.rglob("*.payment"))
+
+
+def test_damaged_saved_payment_pays_nothing(
+    ledger: MemoryClient, tmp_path: Path, capsys: Output
+) -> None:
+    interrupt(ledger, "0.000005", is_accepted=True)
+    (file,) = tmp_path.rglob("*.payment")
+    file.write_bytes(b"")
+    assert (run("send", own(1), "0.000005"), received(ledger)) == (5, 5)
+    assert f"{file} is damaged" in capsys.readouterr().err
+
+
+def test_without_a_state_folder_a_command_pays_and_says_that_it_cannot_be_repeated(
+    ledger: MemoryClient, tmp_path: Path, capsys: Output
+) -> None:
+    (tmp_path / "state").write_text("a file")
+    interrupt(ledger, "0.000005", is_accepted=True)
+    said = capsys.readouterr().err
+    assert "a repetition of this command would pay again" in said
+    assert "before you pay again" in said
