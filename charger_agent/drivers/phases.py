@@ -8,7 +8,13 @@ as *assumed*. The site then asks for the key `phases`, and follows the meter: se
 
 from typing import Literal, NamedTuple, Protocol, runtime_checkable
 
-from charger_agent.drivers.contract import LEAST_A, ChargerDriver, DriverSetup
+from charger_agent.drivers.contract import (
+    LEAST_A,
+    ChargerDriver,
+    DriverSetup,
+    metered_phases_of,
+    phases_of,
+)
 
 THREE_PHASES = 3
 
@@ -92,6 +98,16 @@ def outlet_phases(
 def has_assumed_phases(driver: ChargerDriver) -> bool:
     """Return whether a driver only assumes its number of phases; it is then a `PhaseFollower`."""
     return bool(getattr(driver, "has_assumed_phases", False))
+
+
+def shown_power_w(driver: ChargerDriver, power_w: int) -> int:
+    """Return a driver's power for people and buyers, without phases that it only assumes. [W]
+
+    The site itself counts those too, because the fuse must be safe.
+    """
+    metered = metered_phases_of(driver)
+    is_multiplied = metered and has_assumed_phases(driver)
+    return power_w * metered // phases_of(driver) if is_multiplied else power_w
 
 
 def shown_phases(

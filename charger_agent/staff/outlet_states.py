@@ -27,7 +27,7 @@ NO_TURN = "the site has no power to spare, so cars take turns"
 
 def outlet_views(site: RunningSite) -> list[OutletView]:
     """Return the present state of each outlet, without its past."""
-    powers_w = site.seller.power.powers_w
+    powers_w = site.seller.power.shown_powers_w
     running = (each for each in reversed(site.kiosk.report.purchases) if each.is_running)
     purchases = {each.outlet: each for each in running} if site.kiosk.is_up else {}
     return [

@@ -51,7 +51,7 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         name=site.settings.name,
         as_of_us=site.ports.clock.now_us(),
         currency=currency_in_use().code or "",
-        power_w=sum(site.seller.power.powers_w.values()),
+        power_w=sum(site.seller.power.shown_powers_w.values()),
         capacity_w=site.seller.site.capacity_w,
         building_w=site.seller.power.building_w,
         peak_w=monitor.quarters.minutes.peak_today_w(),

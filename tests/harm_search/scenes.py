@@ -29,7 +29,7 @@ DEVICES = {
     "ocpp16": {"station": "odd", "listen": "ws://127.0.0.1:9/ocpp"},
     "ocpp201": {"station": "odd", "listen": "ws://127.0.0.1:9/ocpp"},
     "goe": {"serial": "012345", "broker": "mqtt://127.0.0.1:9"},
-    "openevse": {"base_topic": "openevse-7b2c", "broker": "mqtt://127.0.0.1:9"},
+    "openevse": {"base_topic": "openevse-7b2c", "phases": 1, "broker": "mqtt://127.0.0.1:9"},
     "everest": {"evse_manager": "evse_1", "broker": "mqtt://127.0.0.1:9"},
 }
 """Drivers with their options. Their devices are in memory: nothing connects to the addresses.

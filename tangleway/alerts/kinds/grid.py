@@ -81,8 +81,7 @@ PHASES_UNKNOWN = AlertKind(
     remedy="set phases = 1 or phases = 3 in the outlet's options, and restart the site",
     meaning=(
         "The settings do not name the outlet's phases. Each car starts as if there were three, and"
-        " gets more current only after the meter has shown one phase. An OpenEVSE cannot show that,"
-        " so below 11 kW it is limited and billed for one phase."
+        " gets more current only after the meter has shown one phase."
     ),
     steps="Set `phases` in the outlet's `options`, and restart the site.",
 )
@@ -95,13 +94,20 @@ PHASES_UNMEASURED = AlertKind(
     remedy="set cars_use_all_phases = true or false in the outlet's options, and restart the site",
     meaning=(
         "An OpenEVSE measures one phase, and cannot tell whether a car uses the others. So a car on"
-        " three phases pays for a third of its energy. Limits count all wired phases."
+        " three phases pays for a third of its energy. Limits count all wired phases. Below"
+        " 11 kW and without `phases`, they count three, so a single-phase unit gives a third of its"
+        " power."
     ),
     steps=(
-        "If every car there charges on all phases, set `cars_use_all_phases = true`: a single-phase"
-        " car would then pay three times its energy. Otherwise set it to `false`. If only one phase"
-        " is wired, set `phases = 1` instead. Then restart the site."
+        "Set `phases` to the wiring. With three, set `cars_use_all_phases = true` if every car"
+        " there charges on all phases: a single-phase car would then pay three times its energy."
+        " Otherwise set it to `false`. Then restart the site."
     ),
+)
+PHASES_UNMEASURABLE = PHASES_UNMEASURED.worded(
+    "its {rated_kw} kW fit one phase as well as three, and its meter cannot tell, so its power or"
+    " its bills may be wrong",
+    PHASES_UNKNOWN.remedy,
 )
 
 PHASES_WRONG = AlertKind(

@@ -46,7 +46,7 @@ SLICE_WH = 160
 """What is delivered before it is vouched for: nearly a second at this speed. [Wh]"""
 
 OPTIONS: dict[str, dict[str, Any]] = {
-    "openevse": {"base_topic": "openevse-7b2c"},
+    "openevse": {"base_topic": "openevse-7b2c", "phases": 1},
     "goe": {"serial": "012345"},
     "everest": {"evse_manager": "evse_1"},
 }

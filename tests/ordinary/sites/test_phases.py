@@ -375,11 +375,29 @@ def test_openevse_of_11_kw_without_the_key_stops_as_soon_as_with_it_if_the_site_
     assert unseen_wh(names_phases=False) <= 1.5 * unseen_wh(names_phases=True)
 
 
-def test_openevse_of_7_4_kw_without_the_key_gives_its_power_and_only_a_warning():
+def test_openevse_on_three_phases_without_the_key_keeps_a_limit_below_11_kw():
     async def steps(stage):
         await stage.start_charge()
-        assert stage.power_w == pytest.approx(7_400, abs=50)
-        view = await stage._show()
-        assert (view.alerts, [ASKS in each.text for each in view.warnings]) == ((), [True])
+        await wait(600)
+        assert stage.power_w == 6_900
+        assert ASKS in await stage.alerts()
 
-    play(steps, "openevse", plan=outlet("openevse", 1, 32))
+    with with_settings(power_w_max=6_900):  # The device allows 32 A.
+        play(steps, "openevse", plan=outlet("openevse", 3, 32))
+
+
+def test_assumed_phases_multiply_neither_the_bill_nor_the_shown_power_of_an_openevse():
+    async def steps(stage):
+        await stage.start_charge()
+        await wait(600)
+        view = await stage._show()
+        assert stage.power_w == view.outlets[0].power_w == view.power_w == 2_300
+        assert "2.3 kW" in await stage.page()
+        assert ([ASKS in each.text for each in view.alerts], view.warnings) == ([True], ())
+        stage.bay.unplug()
+        await wait(60)
+        billed_wh = await stage._spent(next(iter(stage._people))) * 1_000 / PRICE
+        assert billed_wh == pytest.approx(stage.bay.cable.energy_wh, abs=15)
+
+    with with_settings(cars_use_all_phases=True):
+        play(steps, "openevse", plan=outlet("openevse", 1, 32))

@@ -25,7 +25,7 @@ NAMES = {"openevse": "openevse-7b2c", "goe": "012345", "everest": "evse_1", "evc
 """What each device is called."""
 
 OPTIONS = {
-    "openevse": {"base_topic": NAMES["openevse"]},
+    "openevse": {"base_topic": NAMES["openevse"], "phases": 1},
     "goe": {"serial": NAMES["goe"]},
     "everest": {"evse_manager": NAMES["everest"]},
     "evcc": {},

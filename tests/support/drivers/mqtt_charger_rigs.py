@@ -28,6 +28,8 @@ class KindRig(MqttRig):
     """Rated power of the usual model. [W]"""
     pace: ClassVar[dict[str, str]] = {"beat": BEAT_S}
     """The fake's options that make it quick."""
+    wiring: ClassVar[dict[str, int]] = {}
+    """The driver's options that describe the usual model."""
 
 
 class OpenEvseRig(KindRig):
@@ -36,6 +38,7 @@ class OpenEvseRig(KindRig):
     fake: FakeOpenEvse
     name_format, name_option, usual_w = "openevse-{:04x}", "base_topic", 7_360
     pace: ClassVar[dict[str, str]] = {"beat": "3600", "look": BEAT_S}
+    wiring: ClassVar[dict[str, int]] = {"phases": 1}
 
     async def heard(self) -> None:
         """Let it say what is new, and wait for an answer behind that."""
@@ -125,7 +128,7 @@ def new_rig(
         kind,
         url,
         name=name,
-        options={rig.name_option: name, **options},
+        options={rig.name_option: name, **rig.wiring, **options},
         power_w_max=power_w_max or rig.usual_w,
         fallback_w=fallback_w,
         fake_options={**rig.pace, **(fake_options or {})},
