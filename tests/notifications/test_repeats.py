@@ -207,14 +207,13 @@ async def test_alert_arrives_once_after_discords_rate_limit(monkeypatch):
         try:
             notifier = await play(DISCORD, 9)
             may_answer.set()
-            async with asyncio.timeout(30):
-                while not notifier.has_posted(ALERT):
-                    await notifier.update([ALERT])
-                    await asyncio.sleep(0.05)
+            await asyncio.wrap_future(notifier._late.result)
+            await notifier.update([ALERT])
         finally:
             may_answer.set()
             server.shutdown()
     assert (statuses, kinds_of(notifier)) == ([429, 204], [])
+    assert notifier.has_posted(ALERT)
 
 
 def request_to(address):
