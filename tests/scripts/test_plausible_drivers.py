@@ -102,6 +102,7 @@ def two_cars(first, **second):
     [
         (charge(10), {}, "here", 10),
         (charge(10), {"policy": "fastest"}, "here", 10),
+        (charge(10, stays_s="20 min"), {}, "here", 18),
         (charge(10, **OVERNIGHT), {}, "far", 0),
         (charge(10), {"patience_s": "5 min"}, "far", 0),
         (charge(10), {"policy": "cheapest"}, "far", 0),
@@ -115,7 +116,7 @@ def test_car_waits_for_a_full_site_if_that_is_better_than_a_long_drive(
     assert (row["seller"], 60 * row["wait_h"]) == (seller, pytest.approx(wait_min, abs=1))
 
 
-@pytest.mark.parametrize(("first_stays", "seller"), [("20 min", "near"), ("3 h", "far")])
+@pytest.mark.parametrize(("first_stays", "seller"), [("3 h", "near"), ("5 h", "far")])
 def test_car_waits_for_a_bay_if_that_is_better_than_a_long_walk(first_stays, seller):
     town = line(shop=0, far=1_800) | {
         "car_park": [
@@ -124,7 +125,7 @@ def test_car_waits_for_a_bay_if_that_is_better_than_a_long_walk(first_stays, sel
         ],
         "vehicle": [
             car("first", "shop", {"step": "park", "duration_s": first_stays}),
-            car("second", "shop", {"step": "park", "duration_s": "1 h"}, starts_s="5 min"),
+            car("second", "shop", {"step": "park", "duration_s": "1 h"}, starts_s="165 min"),
         ],
     }
 

@@ -12,7 +12,7 @@ import pytest
 import tangleway as tw
 from ledger_core import InputError
 from tangleway.settings import dump
-from tests.support.depot import read
+from tests.support.depot import agents_warnings, read
 from tests.support.processes.forked_process import COMMAND, run as run_process
 
 ENERGY = {"kind": "energy", "price": 0.40}
@@ -134,7 +134,8 @@ def test_suspicious_setting_warns_in_python_and_in_the_html_report(changes, word
     with pytest.warns(UserWarning, match=words) as caught:
         run = tw.simulate(scenario(changes))
 
-    assert [each.filename for each in caught] == [__file__]
+    assert len(agents_warnings(run)) == 1
+    assert {each.filename for each in caught} == {__file__}
     assert words in html.unescape(run._repr_html_()).partition("</header>")[0]
 
 
@@ -189,10 +190,11 @@ def test_study_warns_if_capacity_reserved_on_other_phases_limits_cars(
     cars = {"car.count": 3, "car.phases": 1, "step.leaves_s": "09:00"}
     site = {"site.outlets": rotated, "site.site_power_w": 1_000 * site_kw}
 
-    steps = tw.simulate(scenario(cars | site)).steps
+    run = tw.simulate(scenario(cars | site))
 
-    assert sum(step["kwh"] for step in steps) == pytest.approx(kwh, rel=0.01)
-    assert ["on the other wires" in str(each.message) for each in recwarn] == [True] * is_warned
+    assert sum(step["kwh"] for step in run.steps) == pytest.approx(kwh, rel=0.01)
+    assert ["on the other wires" in each for each in agents_warnings(run)] == [True] * is_warned
+    assert len(recwarn) == len(run.warnings)
 
 
 def test_simulate_command_shows_warnings_and_alerts(tmp_path):
@@ -201,9 +203,10 @@ def test_simulate_command_shows_warnings_and_alerts(tmp_path):
 
     done = run_process([COMMAND, "simulate", str(file), "--json", "-"])
 
-    warning, alert = json.loads(done.stdout)["warnings"]
+    warning, alert, counts = json.loads(done.stdout)["warnings"]
     assert f"warning: {warning}" in done.stderr
     assert alert.startswith("car: its funds")
+    assert "1 gave up a step" in counts
 
 
 @pytest.mark.parametrize(

@@ -117,13 +117,15 @@ class Forecasts:
         return ExpectedCar(call.needs, leaves_s=self._leaves_in_s(call))
 
     def _free_in_s(self, place: ServicePlace, charged_in_s: float) -> float:
-        now_s = self._clock.story_s()
+        clock = self._clock
+        now_s = clock.story_s()
         sale = self._sale_of(place.dialogue)
         if sale is None or sale.call is None:  # A charged car that stays keeps a reservation.
             return max(0.0, place.until_s - now_s) if place.state is PlaceState.RESERVED else 0.0
 
         call = sale.call
-        there_s = 0.0 if sale.started is None else now_s - sale.started.story_s
+        there_us = 0 if sale.first is None else clock.now_us() - sale.first.at_us
+        there_s = there_us / US_PER_S * clock.speed
         if call.service is Service.PARK:  # The longer a car overstays, the longer it may go on.
             return abs(call.needs.time_s - there_s)
         if math.isfinite(leaves_s := self._leaves_in_s(call)):
