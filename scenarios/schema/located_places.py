@@ -11,10 +11,10 @@ import msgspec
 
 from ledger_core import InputError
 from scenarios.errors import ScenarioError
-from scenarios.schema.document import Scenario
+from scenarios.schema.document import Coordinate, Scenario
 from scenarios.schema.timeline import Table, tables_at
 from vehicle_agent.simulated.roads.locating import PlaceFinder
-from vehicle_agent.simulated.roads.road_map import MapSource, Position
+from vehicle_agent.simulated.roads.road_map import MapSource
 
 _Reference = tuple[str, Any, str | int]
 """A key that refers to a place, with its table or list, and its index there."""
@@ -77,7 +77,7 @@ def _finder(scenario: Table) -> PlaceFinder | None:
             str(each.get("name")): each.get("position_m")
             for _, each in tables_at(scenario, "place")
         }
-        positions = msgspec.convert(places, dict[str, Position])
+        positions = msgspec.convert(places, dict[str, tuple[Coordinate, Coordinate]])
         streets = (
             (str(each.get("name", "")), [end for end in ends if isinstance(end, str)])
             for _, each in tables_at(scenario, "road")
