@@ -29,7 +29,7 @@ STRIDE_S = (1.0, 60.0)
 """The least and the most that the town runs between two looks at the real clock. [simulated s]"""
 
 
-def checked_speed(speed: float, *, name: str) -> float:
+def checked_speed(speed: object, *, name: str) -> float:
     """Return a speed that a user has given as the option or argument `name`.
 
     Raises:
