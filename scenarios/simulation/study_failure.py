@@ -10,8 +10,8 @@ advance, so its holds outlast any failure of up to a day.
 
 import asyncio
 import math
+from collections.abc import Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -22,9 +22,6 @@ from scenarios.schema.programs import CAR_PARK, CHARGER
 from scenarios.simulation.agent_process import AgentProcess
 from scenarios.simulation.client import NODE
 from tangleway.negotiation import SERVICES
-
-if TYPE_CHECKING:
-    from scenarios.simulation.world import World
 
 FAILURE_MAX_S = S_PER_DAY
 """The longest failure that costs a study's sites no signed payment. [simulated s]"""
@@ -39,32 +36,33 @@ POLL_INTERVAL_S = 0.001
 """How often the vouchers are looked for. [real s]"""
 
 
-def lengthen_holds(world: "World") -> None:
+def lengthen_holds(sellers: Iterable[AgentProcess], *, speed: float) -> None:
     """Let the holds of a study's sites outlast a failure, before they start."""
-    outage_s = math.ceil(FAILURE_MAX_S / world.scenario.speed)
-    for site in world.sellers:
+    outage_s = math.ceil(FAILURE_MAX_S / speed)
+    for site in sellers:
         if site.agent.kind in (CHARGER, CAR_PARK):
             ledger = replace(site.settings.ledger, outage_s=outage_s)
             site.settings = replace(site.settings, ledger=ledger)
 
 
-def sellers_outlasted(world: "World", whom: str, lasts_s: float) -> list[str]:
+def sellers_outlasted(sellers: Iterable[AgentProcess], whom: str, lasts_s: float) -> list[str]:
     """Return the sellers whose holds may expire while a process is offline. [real s]"""
     return [
         seller.name
-        for seller in world.sellers
+        for seller in sellers
         if whom in (NODE, seller.name)
         and lasts_s > seller.settings.ledger.outage_s
         and seller.agent.kind.name not in PAID_AT_ONCE
     ]
 
 
-async def prepare_failure(world: "World", process: AgentProcess, *, lasts_s: float) -> float:
+async def prepare_failure(process: AgentProcess, *, lasts_s: float) -> float:
     """Bring a seller's bills and journal up to date; return how long that took. [real s]
 
     That time is a part of the failure, which `lasts_s`. [real s]
     """
-    began_s = world.loop.time()
+    loop = asyncio.get_running_loop()
+    began_s = loop.time()
     agent = process.running_agent
     if isinstance(agent, ChargerAgent | ParkingAgent) and agent.sessions is not None:
         process.is_failing = True
@@ -76,4 +74,4 @@ async def prepare_failure(world: "World", process: AgentProcess, *, lasts_s: flo
                     await asyncio.sleep(POLL_INTERVAL_S)
         process.is_failing = False
     process.journal.write_deferred()
-    return world.loop.time() - began_s
+    return loop.time() - began_s

@@ -283,7 +283,7 @@ def test_long_failure_costs_a_car_park_no_more_than_a_fault(whom):
     assert sale["paid"] == pytest.approx(faulty.sales[0]["paid"], abs=0.1)
 
 
-async def _skip_last_bills(_world, process, **_):
+async def _skip_last_bills(process, **_):
     process.journal.write_deferred()
     return 0.0
 
