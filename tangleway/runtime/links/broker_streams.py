@@ -56,7 +56,11 @@ class LimitedReader(StreamReaderAdapter):  # type: ignore[misc]  # amqtt has no 
             del self._peeked[:n]
             return data
 
-        data = b"" if n > self._size_max else bytes(await super().read(n))
+        if n > self._size_max:
+            self._writer.transport.abort()  # amqtt would read the packet's rest as further packets.
+            return b""
+
+        data = bytes(await super().read(n))
         if len(self._head) < HEAD_SIZE_MAX:
             self._head += data[:HEAD_SIZE_MAX]
             if OTHER_VERSION.match(self._head):

@@ -7,6 +7,7 @@ import pytest
 
 from tangleway.runtime import BrokerSettings, embedded_broker
 from tangleway.runtime.links import broker as broker_module
+from tests.support.patience import PATIENCE_S
 
 CONNECT = b"\x10\x10\x00\x04MQTT\x04\x02\x00\x3c\x00\x04loud"
 """The client `loud` says who it is."""
@@ -39,7 +40,7 @@ async def test_client_announcing_an_oversized_packet_is_disconnected() -> None:
             writer.write(CONNECT)
             assert (await reader.readexactly(4))[0] == 0x20
             writer.write(b"\x30" + bytes([0x80, 0xE1, 0xEB, 0x17]) + b"\x00\x01a")
-            with pytest.raises((asyncio.IncompleteReadError, OSError)):
-                await asyncio.wait_for(reader.readexactly(1), 10)
+            with pytest.raises((asyncio.IncompleteReadError, ConnectionError)):
+                await asyncio.wait_for(reader.readexactly(1), PATIENCE_S)
             writer.close()
             await other.publish("tangleway/1/town", b"x" * 100_000, qos=1)
