@@ -61,6 +61,9 @@ EXCEPTIONS = {
         "test_station_pauses_while_its_connection_is_cut_and_energy_is_paid_once",
         "test_start_resent_after_a_lost_acknowledgement_is_one_sale",
     ),
+    "They repeat on an image of an ext4 disk what every check does on a tmpfs": (
+        "test_charge_ends_and_parked_car_leaves_after_root_has_filled_an_ext4_disk",
+    ),
     "They play the demo once more": (
         "test_demo_sells_charging_parking_and_tolls_without_the_add_on_packages",
     ),

@@ -1,6 +1,7 @@
 """Keeps disk space in a file, with which a program ends its sales on a full disk.
 
 The space is given back in small parts, because whatever has filled the disk may go on writing.
+Where freed space is only for root, the journal writes into room that it has allocated beforehand.
 """
 
 import contextlib
@@ -9,12 +10,16 @@ import shutil
 from hashlib import shake_128
 from pathlib import Path
 
+from tangleway.basics.write_ahead_room import keep_write_ahead_room
 from tangleway.runtime.clock import Clock
 
 RESERVE_FILE = "sales.reserve"
 
 RESERVE_BYTES = 16_000_000
 """Enough for a journal's write-ahead log, the ledger's, and the ends of a thousand sales."""
+
+JOURNAL_ROOM_BYTES = 16_000_000
+"""The room inside a journal's write-ahead log: enough for about a thousand saves."""
 
 PART_BYTES = 1_000_000
 
@@ -45,12 +50,27 @@ class DiskReserve:
         return self._free_bytes() < FULL_BYTES
 
     def give_part(self) -> bool:
-        """Free a part of the reserve; return whether there was one."""
+        """Free a part of the reserve; return False if there is none, or if that does not help.
+
+        If a part has only refilled root's share of the disk, the file gets an odd size. Then no
+        program gives another part until the disk has had some free space again.
+        """
         with contextlib.suppress(OSError):
-            if size := self._size():
-                os.truncate(self._file, max(0, size - PART_BYTES))
+            size = self._size()
+            before = shutil.disk_usage(self._folder)
+            if not size or (size % PART_BYTES and not before.free):
+                return False
+            kept = (size - 1) // PART_BYTES * PART_BYTES
+            os.truncate(self._file, kept)
+            after = shutil.disk_usage(self._folder)
+            if after.free or after.used >= before.used:
                 return True
+            os.truncate(self._file, max(0, kept - 1))
         return False
+
+    def keep_room_in(self, journal: Path) -> None:
+        """Allocate room inside an open journal of this folder, unless it still has that."""
+        keep_write_ahead_room(journal, JOURNAL_ROOM_BYTES, reserve=self._file)
 
     def make_room(self) -> None:
         """Free enough of the reserve to work with."""

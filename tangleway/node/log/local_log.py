@@ -33,7 +33,7 @@ from tangleway.basics.commands import command_line
 from tangleway.node.errors import LogDamagedError, LogWriteError
 from tangleway.node.log.database_log import DatabaseLog
 from tangleway.node.log.port import LogEntry
-from tangleway.node.store import BATCH, PAYLOAD, DatabasePurpose, open_database
+from tangleway.node.store import BATCH, PAYLOAD, DatabasePurpose, keep_log_room, open_database
 
 COPIED_FROM_BYTES = 4 * 1_024 * 1_024
 """Size at which the write-ahead log is copied into the database. With a smaller size, the disk is
@@ -194,6 +194,7 @@ class LocalLog(DatabaseLog):
                     self._cut_written_ahead()
                 await sleep(0)
             self._cut_written_ahead()
+            keep_log_room(self._path)
         except sqlite3.Error as error:
             raise self._writing_error(error) from error
 

@@ -12,6 +12,7 @@ from .data_directory import (
     UNFINISHED as UNFINISHED,
     DataDirectory as DataDirectory,
     check_finished as check_finished,
+    keep_log_room as keep_log_room,
     refuse_replaced_ledger as refuse_replaced_ledger,
 )
 from .database import (

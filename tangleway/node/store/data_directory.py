@@ -16,6 +16,7 @@ from tangleway.basics.held_files import HeldFiles
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.basics.saved_copies import refuse_if_replaced
 from tangleway.basics.whole_files import write_whole
+from tangleway.basics.write_ahead_room import keep_write_ahead_room
 from tangleway.node.errors import DataInUseError, LogDamagedError, LogWriteError
 
 UNFINISHED = "unfinished"
@@ -43,6 +44,10 @@ RESERVE_BUDGET_MIN = 100_000_000
 WRITE_AHEAD_BYTES = 6 * 1_024 * 1_024
 """Size that the log's write-ahead file gets at the start. In use it would grow to about this size
 anyway, and then be overwritten from its beginning. [bytes]"""
+
+LOG_ROOM_BYTES = 12 * 1_024 * 1_024
+"""Disk space that this file owns, so that about five hundred more batches can be saved when the
+database cannot grow. [bytes]"""
 
 
 class DataDirectory:
@@ -186,6 +191,7 @@ class DataDirectory:
                     file.write(bytes(missing))
                     file.flush()
                     os.fsync(file.fileno())
+        keep_log_room(self.log)
 
     def _identity(self) -> str:
         found = self._home.stat()
@@ -243,6 +249,11 @@ class DataDirectory:
 
     def __exit__(self, *reason: object) -> None:
         self.close()
+
+
+def keep_log_room(log: Path) -> None:
+    """Allocate room for a full disk inside an open log, if its data directory has a reserve."""
+    keep_write_ahead_room(log, LOG_ROOM_BYTES, reserve=log.with_name(RESERVE))
 
 
 def refuse_replaced_ledger(path: Path) -> None:

@@ -287,6 +287,7 @@ class SqlJournal:
         """The connection of `read_tables`, which the worker thread does not use."""
         self._is_closed = False
         self._check = _BackgroundDamageCheck(path)
+        self._reserve = DiskReserve(path.parent)
         self._waiting: list[tuple[Work, asyncio.Future[Any]]] = []
         self._committing: asyncio.Task[None] | None = None
         self.check_file: Callable[[], None] = lambda: None
@@ -551,7 +552,7 @@ class SqlJournal:
             with self._converted_errors(), self._transaction() as connection:
                 return [(work(connection), None) for work in works]
         except Exception as error:  # noqa: BLE001 (it is raised where the work was requested)
-            if isinstance(error, DiskFullError) and DiskReserve(self._path.parent).give_part():
+            if isinstance(error, DiskFullError) and self._reserve.give_part():
                 return self._execute_all(works)
             if len(works) == 1:
                 return [(None, error)]
@@ -638,6 +639,7 @@ class SqlJournal:
             self.check_file()
         except FileReplacedError as error:
             raise JournalUnavailableError(str(error)) from error
+        self._reserve.keep_room_in(self._path)
 
     def _current_connection(self) -> Connection:
         assert self._connection is not None, "open the journal before using it"

@@ -1,6 +1,6 @@
 """On a full disk, a site's charges end, its parked cars leave, and no new sale begins.
 
-The disk is a tmpfs that only the test's own process can see, so this module runs as a program.
+Only the test's own process can see the disk, so this module runs as a program.
 """
 
 import asyncio
@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tangleway.runtime.disk_reserve import RESERVE_BYTES, RESERVE_FILE
-from tests.integration.support.full_disk import fill
+from tests.integration.support.full_disk import fill, fill_roots_share, on_own_ext4
 from tests.integration.support.whole_site import owner_in, wait_for
 from tests.support.processes.forked_process import template
 from tests.support.project import ROOT
@@ -24,7 +24,7 @@ def alerts(owner):
     return owner.attempt("status . --json").stdout
 
 
-def fill_during_a_charge_and_a_stay(owner, disk):
+def fill_during_a_charge_and_a_stay(owner, disk, fill=fill):
     async def visit(phone):
         await phone.load("/at/mill-parking")
         await phone.until('name="code"')
@@ -69,6 +69,29 @@ def run_on_small_disk(disk):
         owner.charge()
 
 
+def run_on_disk_that_root_fills(disk):
+    os.environ["XDG_STATE_HOME"] = str(disk.parent / "state")
+    with owner_in(disk.parent, name=f"{disk.name}/mill") as owner:
+        owner.create()
+        owner.edit(r"^# (\[car_park]|bays|pricing\.)", r"\1")
+        owner.start()
+
+        fill_during_a_charge_and_a_stay(owner, disk, fill=fill_roots_share)
+        assert not re.search("bug|starts again|has died", owner.said), owner.said
+        reserves = list(owner.folder.rglob(RESERVE_FILE))
+        assert min(it.stat().st_size for it in reserves) > RESERVE_BYTES / 2
+
+        (disk / "other").unlink()
+        wait_for(lambda: "disk-full" not in alerts(owner), "the end of the alert")
+        owner.until_sales(2)
+        owner.until_books_agree()
+
+
+@pytest.mark.slow
+def test_charge_ends_and_parked_car_leaves_after_root_has_filled_an_ext4_disk(tmp_path):
+    on_own_ext4(tmp_path, "tests.integration.sites.test_sites_full_disk", "ext4")
+
+
 def test_charge_ends_and_parked_car_leaves_on_a_full_disk(tmp_path):
     (disk := tmp_path / "disk").mkdir()
     mount = 'mount -t tmpfs -o size=128m tmpfs "$0" && exec "$@"'
@@ -85,6 +108,7 @@ def test_charge_ends_and_parked_car_leaves_on_a_full_disk(tmp_path):
 
 if __name__ == "__main__":
     try:
-        run_on_small_disk(Path(sys.argv[1]))
+        run = run_on_disk_that_root_fills if sys.argv[2:] else run_on_small_disk
+        run(Path(sys.argv[1]))
     finally:
         template().close()
