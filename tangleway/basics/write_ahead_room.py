@@ -15,6 +15,9 @@ from pathlib import Path
 KEEP_SIZE = 1
 """Linux's `FALLOC_FL_KEEP_SIZE`: the blocks lie beyond the file's end, so SQLite sees no change."""
 
+FREE_FACTOR_MIN = 4
+"""How many times its size must be free, so that a room leaves space for the programs' reserves."""
+
 BLOCK_BYTES = 512
 """The unit of `st_blocks`."""
 
@@ -23,7 +26,7 @@ LOG_BYTES_PER_INDEX_BYTE = 128
 
 
 def keep_write_ahead_room(database: Path, size_bytes: int, *, reserve: Path) -> None:
-    """Let an open database's write-ahead log own `size_bytes`, if the disk has twice as much free.
+    """Let an open database's write-ahead log own `size_bytes`, unless the disk is nearly full.
 
     The room ends when SQLite shortens or deletes that file. A repeated call costs one `stat`.
 
@@ -36,7 +39,7 @@ def keep_write_ahead_room(database: Path, size_bytes: int, *, reserve: Path) -> 
     with suppress(OSError):
         if log.stat().st_blocks * BLOCK_BYTES >= size_bytes or not reserve.exists():
             return
-        if shutil.disk_usage(log).free > 2 * size_bytes:
+        if shutil.disk_usage(log).free > FREE_FACTOR_MIN * size_bytes:
             # Closing a file ends the process's locks on it, but SQLite has none on this one.
             with log.open("r+b", buffering=0) as file:
                 is_allocated = _allocate(file.fileno(), size_bytes)

@@ -43,6 +43,7 @@ from tangleway.node.snapshots import Pruner, SnapshotFolder, SnapshotManager, Sn
 from tangleway.node.store import (
     DataDirectory,
     close_state,
+    keep_log_room,
     open_state,
     open_stores,
     read_genesis,
@@ -167,6 +168,7 @@ class _Validator:
             stores, self.genesis, window=window, clock=now_us, snapshots=snapshots
         )
         stack.callback(close_state, state)
+        keep_log_room(directory.log)
         check_time(state.at_us, now_us=clock.now_us())
 
         unsure_of = snapshots.policy if directory.is_copy and snapshots.policy.validators else None
