@@ -12,12 +12,13 @@ import pytest
 
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.disk_reserve import PART_BYTES, RESERVE_BYTES, RESERVE_FILE, DiskReserve
+from tangleway.runtime.disk_watch import SAMPLES_NOTE
 from tests.integration.support.full_disk import fill_roots_share, on_own_ext4
 
 
 async def save_on_full_disk(disk, saves, size_bytes):
     chance = random.Random(1)
-    notes = {f"sale/{number}": chance.randbytes(size_bytes) for number in range(saves)}
+    notes = {SAMPLES_NOTE + str(number): chance.randbytes(size_bytes) for number in range(saves)}
     DiskReserve(disk).adjust()
     journal = await SqlJournal.open(disk / "journal.db")
     fill_roots_share(disk)
@@ -31,7 +32,7 @@ async def save_on_full_disk(disk, saves, size_bytes):
     assert DiskReserve(disk).was_used
     (disk / "other").unlink()
     journal = await SqlJournal.open(disk / "journal.db")
-    assert await journal.notes("sale/") == notes
+    assert await journal.notes(SAMPLES_NOTE) == notes
     await journal.close()
 
 

@@ -18,6 +18,7 @@ from tangleway.runtime.disk_reserve import (
     WORKING_BYTES,
     DiskReserve,
 )
+from tangleway.runtime.disk_watch import SAMPLES_NOTE
 
 
 @pytest.fixture
@@ -74,13 +75,13 @@ async def test_journal_beside_a_reserve_gets_its_room_back_after_its_log_was_emp
     try:
         assert room_bytes() < JOURNAL_ROOM_BYTES
         (tmp_path / RESERVE_FILE).touch()
-        await journal.note("sale", b"1")
+        await journal.note(SAMPLES_NOTE.name, b"1")
         assert room_bytes() >= JOURNAL_ROOM_BYTES
 
         with closing(sqlite3.connect(tmp_path / "journal.db")) as other:
             other.execute("PRAGMA wal_checkpoint(TRUNCATE)")
         assert room_bytes() < JOURNAL_ROOM_BYTES
-        await journal.note("sale", b"2")
+        await journal.note(SAMPLES_NOTE.name, b"2")
         assert room_bytes() >= JOURNAL_ROOM_BYTES
     finally:
         await journal.close()
