@@ -167,7 +167,9 @@ def test_charge_goes_on_without_the_node_and_an_added_car_waits_for_it():
 
 def test_failed_seller_is_offline_for_its_time_and_keeps_a_change_from_meanwhile():
     town = tw.start(mill(charging(11, name="anna", starts_s="09:30")))
+    assert town.state.sellers["mill"]["online"]
     town.fail("mill", for_s="1 h")
+    assert not town.state.sellers["mill"]["online"]
     town.set("mill", price="0.60")
     town.run_until("08:59")
     offline = town.state.sellers["mill"]
