@@ -79,8 +79,8 @@ class Statement:
         sql, constants = self._compiled
         try:
             return file.execute(sql, {**constants, **values}).fetchall()
-        except sqlite3.OperationalError:
-            if _has_tables(file):
+        except sqlite3.OperationalError as error:
+            if error.sqlite_errorcode != sqlite3.SQLITE_ERROR or _has_tables(file):
                 raise
             return []
 
