@@ -10,7 +10,7 @@ from sqlalchemy import select
 
 from tangleway.kiosk.sales.network_refunds import earlier_refunds_note
 from tangleway.kiosk.sales.refunds import REFUNDS_NOTE
-from tangleway.kiosk.sales.sale_store import Statement, read_stored
+from tangleway.kiosk.sales.sale_store import SaleStatement, read_stored
 from tangleway.kiosk.sales.sale_tables import IS_INSIDE, IS_OPEN, PARKINGS, SALES
 from tangleway.runtime import JournalNotes, JournalReader, Runtime, is_journal_missing
 from tangleway.runtime.accounts import KIOSK_REFUNDS_US
@@ -21,7 +21,7 @@ NETWORK_NOTE = NoteKind("kiosk network number", int)
 MOVED_NOTE = NoteKind("kiosk moved at", int)
 """The journal key for the time of the latest move. [µs since 1970]"""
 
-_NOT_OVER = Statement(
+_NOT_OVER = SaleStatement(
     select(SALES.c.number).where(IS_OPEN).union_all(select(PARKINGS.c.sale).where(IS_INSIDE))
 )
 

@@ -7,13 +7,13 @@ from sqlalchemy import select
 
 from tangleway.kiosk.bank.records import stored_bank_payments
 from tangleway.kiosk.members.charge_table import members_by_dialogue
-from tangleway.kiosk.sales.sale_store import Statement, read_stored
+from tangleway.kiosk.sales.sale_store import SaleStatement, read_stored
 from tangleway.kiosk.sales.sale_tables import PARTS, SALES
 from tangleway.kiosk.sales.saved_sales import BANK_PAYER, MEMBER_PAYER
 from tangleway.records.listed_sales import PaymentWay
 from tangleway.runtime import JournalReader
 
-_PAYERS_BY_DIALOGUE = Statement(
+_PAYERS_BY_DIALOGUE = SaleStatement(
     select(SALES.c.dialogue, SALES.c.payer).union_all(
         select(PARTS.c.dialogue, SALES.c.payer).join(SALES, SALES.c.number == PARTS.c.sale)
     )

@@ -23,8 +23,8 @@ from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.sales.due_documents import DueDocuments
 from tangleway.kiosk.sales.saved_sales import (
     MEMBER_PAYER,
-    ParkingSale,
     SaleStage,
+    StaySale,
     VisitorSale,
     has_car_inside,
 )
@@ -168,7 +168,7 @@ class ReceiptIssuer:
         dated = content.ended
         if content.service is Service.PARK:
             place = LOST_TICKET if first.quote.has_no_ticket else first.place
-            stay = [each for each in visit if isinstance(each, ParkingSale)]
+            stay = [each for each in visit if isinstance(each, StaySale)]
             content = _with_whole_stay(replace(content, place=place), stay)
         elif content.service is Service.TOLL:
             content = replace(content, vehicle_class=first.quote.place)
@@ -207,7 +207,7 @@ class ReceiptIssuer:
             self._log.warning("cannot issue a receipt now", reason=str(error))
 
 
-def _with_whole_stay(receipt: SalesReceipt, visit: list[ParkingSale]) -> SalesReceipt:
+def _with_whole_stay(receipt: SalesReceipt, visit: list[StaySale]) -> SalesReceipt:
     """Return a receipt with the times of entry and exit, where its bills do not have them."""
     zone = receipt.ended.tzinfo
     started = receipt.started

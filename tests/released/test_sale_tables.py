@@ -13,7 +13,7 @@ import pytest
 from tangleway.kiosk.moved_ledger import has_open_business
 from tangleway.kiosk.payment_ways import payment_ways
 from tangleway.kiosk.sales.sale_store import load_payment, write_sale
-from tangleway.kiosk.sales.saved_sales import ParkingSale, SaleStage, sale_type
+from tangleway.kiosk.sales.saved_sales import SaleStage, StaySale, sale_type
 from tangleway.negotiation import DialogueState, Service
 from tangleway.runtime import JournalDamagedError, JournalReader, MemoryJournal, SqlJournal
 from tangleway.upgrades import kiosk_tables
@@ -43,8 +43,7 @@ def sale_in(note):
 
 def without_accounts(sales):
     own = (
-        msgspec.structs.replace(it, account=0) if isinstance(it, ParkingSale) else it
-        for it in sales
+        msgspec.structs.replace(it, account=0) if isinstance(it, StaySale) else it for it in sales
     )
     return {each.number: each for each in own}
 

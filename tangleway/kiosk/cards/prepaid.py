@@ -372,7 +372,7 @@ class PrepaidCards:
                 change.notes[BOOKING_NOTE + f"{serial:0{SERIAL_DIGITS}}"] = BOOKING_NOTE.pack(
                     booking
                 )
-            change.set(BOOKING_COUNT_NOTE, count + len(change.bookings))
+            change.set(BOOKING_COUNT_NOTE.name, count + len(change.bookings))
         if change.notes:
             await self._journal.note_all(change.notes)
 

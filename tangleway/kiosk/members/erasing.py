@@ -7,12 +7,12 @@ from sqlalchemy import Connection, bindparam, inspect, select
 from ledger_core import InputError, RefusedError
 from tangleway.kiosk.members.charge_table import CHARGES
 from tangleway.kiosk.members.member_file import name_key, names_and_badges
-from tangleway.kiosk.sales.sale_store import Statement
+from tangleway.kiosk.sales.sale_store import SaleStatement
 from tangleway.kiosk.sales.sale_tables import SALES
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER
 from tangleway.runtime import SqlJournal
 
-_RENAME_PAYER = Statement(
+_RENAME_PAYER = SaleStatement(
     SALES.update()
     .where(SALES.c.payer == bindparam("old"))
     .values(payer=bindparam("new"))

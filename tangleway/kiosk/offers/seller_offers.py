@@ -548,7 +548,7 @@ class SellerOffers:
 
         Args:
             buyer: The account that would pay.
-            stay: For a car that wants to leave a car park: see `ParkingSale.stay`.
+            stay: For a car that wants to leave a car park: see `StaySale.stay`.
 
         Raises:
             OverLimitError: The price is above the order's limit.

@@ -37,9 +37,9 @@ from tangleway.kiosk.sales.sale_store import write_sale
 from tangleway.kiosk.sales.saved_sales import (
     PLUG_SLACK_US,
     ChargeSale,
-    ParkingSale,
     SalePart,
     SaleStage,
+    StaySale,
     VisitorSale,
 )
 from tangleway.kiosk.sales.stay_accounts import StayAccounts
@@ -260,7 +260,7 @@ class VisitorPurchases:
         )
         if isinstance(live.sale, ChargeSale):
             live.sale = msgspec.structs.replace(live.sale, plugged_us=offer.plugged_us or 0)
-        elif isinstance(live.sale, ParkingSale):
+        elif isinstance(live.sale, StaySale):
             live.sale = msgspec.structs.replace(live.sale, account=self._accounts.number_of(buyer))
         return await buyer.buy(offer, visit=live.purchases)
 

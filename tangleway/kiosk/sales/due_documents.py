@@ -12,7 +12,7 @@ from functools import partial
 
 from sqlalchemy import bindparam, func, or_, select
 
-from tangleway.kiosk.sales.sale_store import IS_ENDED, SaleQuery, Statement, among
+from tangleway.kiosk.sales.sale_store import IS_ENDED, SaleQuery, SaleStatement, among
 from tangleway.kiosk.sales.sale_tables import DUE_DOCUMENTS, IS_INSIDE, PARKINGS, PARTS, SALES
 from tangleway.kiosk.sales.saved_sales import VisitorSale
 from tangleway.runtime import Journal, JournalNotes
@@ -25,7 +25,7 @@ BOOK_NOTE = NoteKind("kiosk latest document", tuple[int, str], if_damaged=forget
 _DUE = SaleQuery(VisitorSale, among(DUE_DOCUMENTS), ~among(PARKINGS, IS_INSIDE))
 
 _REFUNDED = select(SALES.c.refunded).where(SALES.c.number == bindparam("sale"))
-_REMOVE = Statement(
+_REMOVE = SaleStatement(
     DUE_DOCUMENTS.delete().where(
         DUE_DOCUMENTS.c.sale == bindparam("sale"),
         _REFUNDED.scalar_subquery() == bindparam("refunded"),
@@ -41,7 +41,7 @@ _UNCHECKED = select(SALES.c.number).where(
     or_(SALES.c.paid != 0, SALES.c.unpaid != 0),
     or_(SALES.c.refunded != 0, _LACKS_RECEIPT),
 )
-_ADD_UNCHECKED = Statement(
+_ADD_UNCHECKED = SaleStatement(
     DUE_DOCUMENTS.insert().prefix_with("OR IGNORE").from_select(["sale"], _UNCHECKED)
 )
 

@@ -1,6 +1,6 @@
 """The kiosk's ended sales, which are deleted when nobody needs them any longer.
 
-The car of an ended sale may still be inside a car park (`ParkingSale.is_inside`). The sale is then
+The car of an ended sale may still be inside a car park (`StaySale.is_inside`). The sale is then
 kept, and changes when the car leaves. Only these sales are in memory, too.
 
 A browser can send a form twice, and the second one must buy nothing. So even a *refused* sale, one
@@ -25,7 +25,7 @@ from tangleway.kiosk.sales.sale_store import (
     BY_NUMBER,
     IS_ENDED,
     SaleQuery,
-    Statement,
+    SaleStatement,
     among,
     change_sales,
     delete_sale,
@@ -35,8 +35,8 @@ from tangleway.kiosk.sales.sale_store import (
 from tangleway.kiosk.sales.sale_tables import IS_INSIDE, PARKINGS, SALES
 from tangleway.kiosk.sales.saved_sales import (
     SALES_KEPT_US,
-    ParkingSale,
     SalePayment,
+    StaySale,
     VisitorSale,
     stay_after,
 )
@@ -54,17 +54,17 @@ reasons, and a thousand cards then fill less than 100 MB."""
 CONFIRMATION_POLL_S = 5.0
 """Interval at which a starting kiosk checks whether the ledger has told its time. [real s]"""
 
-_INSIDE = SaleQuery(ParkingSale, IS_ENDED, among(PARKINGS, IS_INSIDE))
+_INSIDE = SaleQuery(StaySale, IS_ENDED, among(PARKINGS, IS_INSIDE))
 
 _INSIDE_OF_STAY = SaleQuery(
-    ParkingSale, IS_ENDED, among(PARKINGS, IS_INSIDE, PARKINGS.c.stay == bindparam("stay"))
+    StaySale, IS_ENDED, among(PARKINGS, IS_INSIDE, PARKINGS.c.stay == bindparam("stay"))
 )
 
 _REFUSED_OF_PAYER = SaleQuery(
     VisitorSale, SALES.c.payer == bindparam("payer"), SALES.c.was_refused == bindparam("refused")
 )
 
-_OLD_NUMBERS = Statement(
+_OLD_NUMBERS = SaleStatement(
     select(SALES.c.number).where(
         SALES.c.was_refused == bindparam("refused"),
         SALES.c.latest_us <= bindparam("until_us"),
@@ -85,7 +85,7 @@ class PastSales:
         self._journal = runtime.journal
         self._clock = runtime.clock
         self._payments = payments
-        self.inside: dict[str, ParkingSale] = {}
+        self.inside: dict[str, StaySale] = {}
         """The sales whose cars are inside, by number, the oldest first."""
 
     def load(self) -> None:
@@ -144,7 +144,7 @@ class PastSales:
     async def record_exit(self, stay: str, **changes: object) -> None:
         """Save that the car of a stay has left, with further changes to its sales."""
 
-        def write(file: sqlite3.Connection) -> list[ParkingSale]:
+        def write(file: sqlite3.Connection) -> list[StaySale]:
             inside = _INSIDE_OF_STAY.run(file, stay=stay)
             return change_sales(file, inside, is_inside=False, **changes)
 
@@ -154,7 +154,7 @@ class PastSales:
     async def _save(self, write: Callable[[sqlite3.Connection], Sequence[VisitorSale]]) -> None:
         """Carry out a change, which returns the changed sales."""
         for sale in await self._journal.write_tables(write):
-            if isinstance(sale, ParkingSale) and sale.is_inside:
+            if isinstance(sale, StaySale) and sale.is_inside:
                 self.inside[sale.number] = sale
             else:
                 self.inside.pop(sale.number, None)

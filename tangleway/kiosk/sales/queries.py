@@ -34,8 +34,8 @@ from tangleway.kiosk.sales.saved_sales import (
     OWN_OUTLET_ID,
     PLUG_SLACK_US,
     ChargeSale,
-    ParkingSale,
     SaleStage,
+    StaySale,
     VisitorSale,
     has_car_inside,
     id_hash_of,
@@ -67,10 +67,10 @@ _OWN_VISITS = select(SALES.c.visit).where(_IS_OWN).correlate(None)
 _OF_OWN_VISITS = SaleQuery(
     VisitorSale, IS_ENDED, or_(SALES.c.visit.in_(_OWN_VISITS), _is_listed(SALES.c.visit, "visits"))
 )
-_OF_VISIT = SaleQuery(ParkingSale, IS_ENDED, SALES.c.visit == bindparam("visit"))
+_OF_VISIT = SaleQuery(StaySale, IS_ENDED, SALES.c.visit == bindparam("visit"))
 
 _IS_PAYERS = SALES.c.payer == bindparam("payer")
-_PARKING_OF = SaleQuery(ParkingSale, IS_ENDED, _IS_PAYERS, SALES.c.service == Service.PARK)
+_PARKING_OF = SaleQuery(StaySale, IS_ENDED, _IS_PAYERS, SALES.c.service == Service.PARK)
 _WITH_GAP = SaleQuery(
     ChargeSale,
     IS_ENDED,
@@ -153,7 +153,7 @@ class SaleQueries:
     def __init__(
         self,
         live: Mapping[str, LiveSale],
-        inside: Mapping[str, ParkingSale],
+        inside: Mapping[str, StaySale],
         runtime: Runtime,
         *,
         up_to: int,
@@ -199,7 +199,7 @@ class SaleQueries:
         visits: dict[str, list[VisitorSale]] = {
             sale.visit: []
             for sale in own.values()
-            if sale.paid or _is_open(sale) or (isinstance(sale, ParkingSale) and sale.time_s)
+            if sale.paid or _is_open(sale) or (isinstance(sale, StaySale) and sale.time_s)
         }
         for sale in sales:
             if sale.visit in visits:
@@ -210,7 +210,7 @@ class SaleQueries:
 
     def of_visit(self, sale: VisitorSale) -> list[VisitorSale]:
         """Return a sale together with the others of its stay, the oldest first."""
-        is_stay = isinstance(sale, ParkingSale)
+        is_stay = isinstance(sale, StaySale)
         others = self._find(_OF_VISIT, visit=sale.visit) if is_stay else ()
         same = [each for each in others if each.visit == sale.visit and each.number != sale.number]
         return sorted([*same, sale], key=lambda each: each.began_us)
@@ -220,7 +220,7 @@ class SaleQueries:
         others = (each for each in self.of_visit(sale) if each.number != sale.number)
         return [each for each in others if each.paid and each.stage is SaleStage.ENDED]
 
-    def parking_of(self, payer: str) -> list[ParkingSale]:
+    def parking_of(self, payer: str) -> list[StaySale]:
         """Return a payer's parking sales: the open ones, and then the others, the latest first."""
         return [each for each in self._find(_PARKING_OF, payer=payer) if each.payer == payer]
 
@@ -361,13 +361,13 @@ class SaleQueries:
 
     # Cars that are inside a car park after their sales.
 
-    def inside(self) -> list[ParkingSale]:
+    def inside(self) -> list[StaySale]:
         """Return the sales whose cars still have to pay their way out, the latest first."""
         return [*self._inside.values(), *filter(None, map(self.unsettled, self._live.values()))][
             ::-1
         ]
 
-    def unsettled(self, live: LiveSale) -> ParkingSale | None:
+    def unsettled(self, live: LiveSale) -> StaySale | None:
         """Return a parking sale as one whose car is inside, if only its payment is long overdue.
 
         The way out does not wait for the ledger: the car may have missed its time at the exit.
@@ -389,7 +389,7 @@ class SaleQueries:
             if (each.sale.payer, each.sale.quote.stay) == (payer, stay)
             and each.is_stuck(self._clock.now_us())
             and each.is_paying
-            and isinstance(each.sale, ParkingSale)
+            and isinstance(each.sale, StaySale)
             and not each.sale.is_taken_over
         )
         return next(stuck, None)
@@ -404,7 +404,7 @@ class SaleQueries:
         return [
             live
             for live in self._live.values()
-            if isinstance(live.sale, ParkingSale)
+            if isinstance(live.sale, StaySale)
             and live.sale.quote.stay == stay
             and live.sale.holds_promise
         ]
@@ -491,12 +491,12 @@ def _purchase(parts: list[VisitorSale], own: Collection[str]) -> ListedPurchase:
     )
 
 
-def _sum_by_stay(sales: Iterable[ParkingSale], amount_of: Callable[[ParkingSale], int]) -> int:
+def _sum_by_stay(sales: Iterable[StaySale], amount_of: Callable[[StaySale], int]) -> int:
     """Add up the highest amount among the sales of each stay. [base units]"""
     return sum({sale.stay: amount_of(sale) for sale in sorted(sales, key=amount_of)}.values())
 
 
-def _stake_in(sale: ParkingSale) -> int:
+def _stake_in(sale: StaySale) -> int:
     """Return what a payer has paid, or the booked price if a failure has cut the sale short."""
     is_cut_short = sale.is_ended_by_restart or sale.stage is not SaleStage.ENDED
     return sale.quote.at_most if is_cut_short else sale.paid

@@ -36,9 +36,9 @@ from tangleway.kiosk.sales.sale_tables import (
 )
 from tangleway.kiosk.sales.saved_sales import (
     ChargeSale,
-    ParkingSale,
     SalePayment,
     SaleStage,
+    StaySale,
     VisitorSale,
     sale_type,
 )
@@ -56,14 +56,14 @@ INTEGER_MIN = -(2**63)
 
 IS_ENDED = text("stage = 'ended'")
 
-_SERVICE_TABLES: dict[type[VisitorSale], Table] = {ChargeSale: CHARGES, ParkingSale: PARKINGS}
+_SERVICE_TABLES: dict[type[VisitorSale], Table] = {ChargeSale: CHARGES, StaySale: PARKINGS}
 
 _JSON_COLUMNS = ("quote", "purchases", "evidence", "gap")
 
 _DIALECT = sqlite.dialect(paramstyle="named")
 
 
-class Statement:
+class SaleStatement:
     """An SQL statement for these tables. A journal without them has no rows."""
 
     def __init__(self, statement: ClauseElement) -> None:
@@ -104,7 +104,7 @@ class SaleQuery(Generic[_SaleT]):
         joined = joined.outerjoin(PARKINGS, PARKINGS.c.sale == SALES.c.number)
         chosen = select(SALES, CHARGES, PARKINGS, parts.scalar_subquery()).select_from(joined)
         order = (SALES.c.began_us.desc(), text("kiosk_sale.rowid DESC"))
-        self._statement = Statement(chosen.where(*conditions).order_by(*order))
+        self._statement = SaleStatement(chosen.where(*conditions).order_by(*order))
 
     def run(self, file: sqlite3.Connection, **values: object) -> list[_SaleT]:
         """Return the sales, within a transaction."""
@@ -125,7 +125,7 @@ BY_NUMBER = SaleQuery(VisitorSale, SALES.c.number == bindparam("number"))
 
 OPEN_SALES = SaleQuery(VisitorSale, IS_OPEN)
 
-_PAYMENTS_BY_ID = Statement(
+_PAYMENTS_BY_ID = SaleStatement(
     select(PAYMENTS)
     .join(SALES, SALES.c.number == PAYMENTS.c.sale)
     .where(PAYMENTS.c.id == bindparam("id"))
@@ -150,7 +150,7 @@ def load_payment(journal: Journal, transaction: bytes) -> SalePayment | None:
     return journal.read_tables(read)
 
 
-def read_stored(reader: JournalReader, statement: Statement) -> list[Any]:
+def read_stored(reader: JournalReader, statement: SaleStatement) -> list[Any]:
     """Return the rows of a query in the journal of another program, which may be running."""
 
     def read(file: sqlite3.Connection) -> list[Any]:
@@ -234,7 +234,7 @@ def _sale_of(row: Sequence[Any]) -> VisitorSale:
     kind = sale_type(msgspec.convert(values["service"], Service))
     if kind is ChargeSale:
         values |= _fields(CHARGES, row[len(SALES.c) :])
-    elif kind is ParkingSale:
+    elif kind is StaySale:
         values |= _fields(PARKINGS, row[len(SALES.c) + len(CHARGES.c) :])
 
     for name, decode in _decoders(kind).items():
@@ -263,19 +263,19 @@ def _decoders(kind: type[VisitorSale]) -> dict[str, Callable[[str], object]]:
 
 
 @functools.cache
-def _upsert(table: Table) -> Statement:
+def _upsert(table: Table) -> SaleStatement:
     statement = sqlite.insert(table)
     keys = list(table.primary_key)
     new = {each.name: statement.excluded[each.name] for each in table.c if not each.primary_key}
     if not new:
-        return Statement(statement.on_conflict_do_nothing())
-    return Statement(statement.on_conflict_do_update(index_elements=keys, set_=new))
+        return SaleStatement(statement.on_conflict_do_nothing())
+    return SaleStatement(statement.on_conflict_do_update(index_elements=keys, set_=new))
 
 
 @functools.cache
-def _deletion(table: Table) -> Statement:
+def _deletion(table: Table) -> SaleStatement:
     number = SALES.c.number if table is SALES else table.c.sale
-    return Statement(table.delete().where(number == bindparam("sale")))
+    return SaleStatement(table.delete().where(number == bindparam("sale")))
 
 
 def _has_tables(file: sqlite3.Connection) -> bool:

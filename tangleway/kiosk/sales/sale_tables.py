@@ -103,7 +103,7 @@ class ChargeRow(_Row, table=True):
 
 
 class ParkingRow(_Row, table=True):
-    """What a `ParkingSale` adds."""
+    """What a `StaySale` adds."""
 
     __tablename__ = "kiosk_parking"
     __table_args__ = (

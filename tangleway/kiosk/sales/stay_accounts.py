@@ -17,7 +17,7 @@ from tangleway.buying import CardBuyer, PricedOffer, TripAccounts
 from tangleway.kiosk.errors import KioskEmptyError
 from tangleway.kiosk.offers.seller_offers import OFFERS_MAX
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.sales.sale_store import IS_ENDED, Statement
+from tangleway.kiosk.sales.sale_store import IS_ENDED, SaleStatement
 from tangleway.kiosk.sales.sale_tables import PARKINGS, PAYMENTS, SALES
 from tangleway.runtime import LedgerPort, Wallet
 from tangleway.runtime.tasks import keep_running
@@ -35,18 +35,18 @@ CLEAR_S = 300.0
 """Longest interval between two attempts to take back the money that ended stays have left. [real
 s]"""
 
-_KEPT_NUMBERS = Statement(
+_KEPT_NUMBERS = SaleStatement(
     select(PARKINGS.c.account).where(PARKINGS.c.account > 0).distinct().order_by(PARKINGS.c.account)
 )
 
-_UNNUMBERED = Statement(
+_UNNUMBERED = SaleStatement(
     select(PARKINGS.c.sale, PAYMENTS.c.account)
     .join(SALES, SALES.c.number == PARKINGS.c.sale)
     .outerjoin(PAYMENTS, PAYMENTS.c.sale == PARKINGS.c.sale)
     .where(PARKINGS.c.account.is_(None), IS_ENDED)
 )
 
-_SAVE_NUMBER = Statement(
+_SAVE_NUMBER = SaleStatement(
     PARKINGS.update().where(PARKINGS.c.sale == bindparam("of")).values(account=bindparam("number"))
 )
 

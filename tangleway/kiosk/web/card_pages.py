@@ -20,7 +20,7 @@ from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, ParkingSale, VisitorSale
+from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, StaySale, VisitorSale
 from tangleway.kiosk.web.bank_pages import BankPages
 from tangleway.kiosk.web.card_payments import CardPayments
 from tangleway.kiosk.web.forms import OldFormError, Seal
@@ -300,7 +300,7 @@ class CardPages:
         known = self._phones.unlimited_card_cookie(request)
         return None if known is None else known.card
 
-    async def unpaid_stay(self, request: web.Request, *, stay: str = "") -> ParkingSale | None:
+    async def unpaid_stay(self, request: web.Request, *, stay: str = "") -> StaySale | None:
         """Return a visitor's stay that has ended although the car is still inside; otherwise None.
 
         Only such visitors may need to add another card. Others could have got the card on their
@@ -308,7 +308,7 @@ class CardPages:
 
         Args:
             request: The visitor's request.
-            stay: The stay whose page the visitor sees, see `ParkingSale.stay`; empty for any.
+            stay: The stay whose page the visitor sees, see `StaySale.stay`; empty for any.
         """
         card = await self._phones.visitor_card(request)
         sales = [] if card is None else await self._kiosk.stays_of(card)

@@ -18,8 +18,8 @@ from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.running_cost import cost_now
 from tangleway.kiosk.sales.saved_sales import (
     ChargeSale,
-    ParkingSale,
     SaleStage,
+    StaySale,
     VisitorSale,
     stay_after,
 )
@@ -340,7 +340,7 @@ def _end_reason(sale: VisitorSale) -> str:
 
 def _exit_failure(sale: VisitorSale) -> str:
     """Return why a sale has not opened the exit, unless only its card was too low; or nothing."""
-    if not isinstance(sale, ParkingSale) or sale.too_little or sale.exit_paid_us:
+    if not isinstance(sale, StaySale) or sale.too_little or sale.exit_paid_us:
         return ""
     is_refused = sale.quote.stay and not sale.paid
     return _end_reason(sale) if is_refused or sale.reason == Reason.STILL_SHUT else ""

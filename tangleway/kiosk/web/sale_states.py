@@ -6,7 +6,7 @@ from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason, reason_of, translatable
 from tangleway.kiosk.sales.running import LiveSale
-from tangleway.kiosk.sales.saved_sales import ParkingSale, SaleStage, VisitorSale
+from tangleway.kiosk.sales.saved_sales import SaleStage, StaySale, VisitorSale
 from tangleway.kiosk.web.cable_values import is_cable_hidden
 from tangleway.negotiation import Service
 
@@ -153,7 +153,7 @@ def sale_state(
     is_toll = sale.quote.service is Service.TOLL
     if is_open and live is None:
         return SaleState.BROKEN
-    if not isinstance(sale, ParkingSale):
+    if not isinstance(sale, StaySale):
         if is_open and live is not None:
             return SaleState.STARTING if is_toll else _charge_state(live, now_us)
         if is_toll:
@@ -172,7 +172,7 @@ def sale_state(
     return _ended_state(sale, is_partly_paid=is_partly_paid)
 
 
-def _ended_state(sale: ParkingSale, *, is_partly_paid: bool) -> SaleState:
+def _ended_state(sale: StaySale, *, is_partly_paid: bool) -> SaleState:
     if sale.quote.has_no_ticket and not (sale.paid or sale.left_us):
         return SaleState.TICKET_REFUSED
     if sale.is_said_left and sale.stay:
@@ -241,7 +241,7 @@ def _parking_state(live: LiveSale, now_us: int) -> SaleState:
     return SaleState.PARKED_SITE_SILENT if live.is_site_silent(now_us) else SaleState.PARKED
 
 
-def _way_out_state(sale: ParkingSale, way_out: ShownPrice, now_us: int) -> SaleState:
+def _way_out_state(sale: StaySale, way_out: ShownPrice, now_us: int) -> SaleState:
     if way_out.at_most:
         return SaleState.DUE_AFTER_LEAVING if way_out.is_paid_later else SaleState.DUE
     is_awaited = way_out.may_have_left_us is None and now_us < sale.exit_paid_us + PAID_EXIT_US

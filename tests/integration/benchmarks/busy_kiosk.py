@@ -21,6 +21,7 @@ import aiohttp
 
 from ledger_core.units import US_PER_DAY
 from tests.support.owners.phone import Phone
+from tests.support.patience import until
 from tests.support.processes.servers import free_port
 
 RATIO_TARGET = 1.5
@@ -92,17 +93,24 @@ class Site:
                 await self._until(words)
             self.parked = self.phone.url
             await self._until("Receipt", f"{self.url}/card")
-            await asyncio.sleep(AFTER_READY_S)
+            await self._watch()
 
     async def _until(self, words, url=""):
-        async with asyncio.timeout(120):
-            while await self.phone.load(url) and words not in self.phone.html:  # noqa: ASYNC110
-                await asyncio.sleep(0.5)
+        async def shows():
+            await self.phone.load(url)
+            return words in self.phone.html
+
+        await until(shows, words)
+
+    async def _watch(self):
+        """Let the running site do its background work."""
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._process.wait(), AFTER_READY_S)
 
     @asynccontextmanager
     async def running(self):
         """Run the site, and yield the ids of its processes by the names of their logs."""
-        site = await tangleway("site", "run", self.folder)
+        site = self._process = await tangleway("site", "run", self.folder)
         try:
             while b"is open" not in (line := await site.stdout.readline()):
                 assert line, "the site has not started"
@@ -118,7 +126,7 @@ class Site:
     async def measure(self):
         async with self.running() as parts:
             kiosk = parts["kiosk"]
-            await asyncio.sleep(AFTER_READY_S)
+            await self._watch()
             figures = {"memory [MB]": memory_mb(kiosk), "start [s]": processor_s(kiosk)}
             figures["start with the node [s]"] = processor_s(kiosk) + processor_s(parts["node"])
             for name, url in (("parked car's", self.parked), ("card's", f"{self.url}/card")):
