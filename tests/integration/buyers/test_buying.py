@@ -125,13 +125,12 @@ async def test_repeating_an_order_after_a_crash_buys_only_the_remaining_energy(m
     with pytest.raises(ConnectionAbortedError):
         await crash()
     async with mill.buyer(card) as anna:
-        earlier = await anna.take_up()
-        assert earlier is not None
-        assert anna.continues(order, earlier)
-        offer = await anna.ask(order, earlier=earlier)
+        visit = await anna.interrupted_visit()
+        assert visit.is_continued_by(order, now_us=anna.runtime.clock.now_us())
+        offer = await anna.ask_for(visit)
         assert not offer.has_unknown_car
-        result = await (await anna.buy(offer)).result()
-        assert await anna.take_up() is None
+        result = await (await anna.buy(offer, visit=visit)).result()
+        assert await anna.interrupted_visit() is None
     assert result.energy_wh == pytest.approx(500, abs=60)
     assert result.paid == pytest.approx(result.energy_wh * ENERGY_PRICE // 1_000, abs=2)
     assert mill.charged_wh(2) == pytest.approx(500, abs=60 + SLICE_WH)

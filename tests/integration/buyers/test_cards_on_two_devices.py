@@ -88,5 +88,5 @@ async def put_on_hold(
 async def balance(card: PrepaidCard, folder: Path) -> int:
     """Return what a card has on a device that has just been started."""
     async with CardBuyer.open(card, folder=folder) as buyer:
-        await buyer.take_up()
+        await buyer.interrupted_visit()
         return await buyer.balance()

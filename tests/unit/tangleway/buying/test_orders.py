@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from tangleway.buying import InterruptedPurchase, PurchaseOrder, price_lines
+from tangleway.buying import PurchaseOrder, price_lines
 from tangleway.buying.orders import LEAVING_S, affordable_wh
 from tangleway.buying.purchase import power_of, standstill_us
 from tangleway.negotiation import (
@@ -62,8 +62,7 @@ def test_resumed_order_deducts_energy_received_and_money_paid(
     left: tuple[int | None, int | None] | None,
 ) -> None:
     order = PurchaseOrder(seller="mill", energy_wh=energy_wh, at_most=at_most)
-    bought = InterruptedPurchase(order=order, energy_wh=got_wh, paid=paid, began_us=0)
-    rest = order.rest(bought, now_us=MINUTE_US)
+    rest = order.less(energy_wh=got_wh, paid=paid, passed_s=60)
     assert (rest and (rest.energy_wh, rest.at_most)) == left
 
 
@@ -72,7 +71,7 @@ def test_resumed_parking_order_covers_the_remaining_time_but_at_least_a_minute(
     stood_us: int, left_s: int
 ) -> None:
     order = PurchaseOrder(seller="garage", time_s=3_600)
-    rest = order.rest(InterruptedPurchase(order=order, began_us=0), now_us=stood_us)
+    rest = order.less(energy_wh=0, paid=0, passed_s=stood_us // 1_000_000)
     assert rest is not None
     assert rest.time_s == left_s
 

@@ -95,10 +95,10 @@ async def test_interrupted_purchase_saved_by_an_earlier_release_is_resumed(town:
             raise CrashError
         await convert_all(town)
         async with anna(town) as buyer:
-            earlier = await buyer.take_up()
+            visit = await buyer.interrupted_visit()
 
     (entry,) = await town.entries("anna")
-    assert (earlier.energy_wh, earlier.paid) == (700 + entry.quantity, 280 + entry.paid)
+    assert (visit.energy_wh, visit.cost) == (700 + entry.quantity, 280 + entry.paid)
 
 
 @pytest.mark.parametrize("is_same_cable", [True, False])
