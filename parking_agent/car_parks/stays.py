@@ -234,7 +234,7 @@ class ParkedCar(StayWhereabouts, kw_only=True):
     and to start paying. The car owes this time. [µs]"""
     recorded_until_us: int = 0
     """The end of the time that the stay's sales have in the accounts; 0 if there is no such sale,
-    or its time is unknown. [µs since 1970]"""
+    or a release before 0.9.0 has made it. [µs since 1970]"""
     excused_us: int = 0
     """Parking time that costs nothing, because the car could not have left. [µs]"""
     queued_us: int = 0

@@ -11,7 +11,7 @@ from tangleway.runtime.journal.note_kinds import NoteKind
 
 REPAID_NOTE = NoteKind("repaid toll/", bytes, encoding="bytes")
 """Prefix of the journal key that marks a debt as paid before a restore; its dialogue follows. The
-value is the id of the payment, if that is known."""
+value is the id of the payment, except in entries that 0.5.0 has saved."""
 
 UNCLEAR_NOTE = NoteKind("unclear toll/", bytes, encoding="bytes")
 """Prefix of the journal key that leaves a debt to staff, because it may have been paid before a

@@ -74,7 +74,8 @@ def _refunds(
     """Return the time, the sums and the provider's id of each refund of a payment.
 
     Args:
-        saved: See `BankPayment.refunds`. Only it has those without a provider's id.
+        saved: See `BankPayment.refunds`. Only it has those of releases up to 0.11.0, which booked
+            them without a provider's id.
         notes: The documents with a provider's id, which the journal copies a moment later.
     """
     booked_us = {each.dated_us for each in notes}

@@ -59,7 +59,8 @@ class SourceHealth:
     def record_teslamate_health(self, message: DeviceMessage) -> None:
         """Record a message on TeslaMate's topic `healthy`."""
         if message.is_retained or not message.payload:
-            # A TeslaMate that retains it does not repeat it. One that does deletes it at its start.
+            # Older versions of TeslaMate retain it, and do not repeat it. Newer ones repeat it, and
+            # delete the retained one at their start.
             self._has_heartbeat = not message.payload
         if message.payload == b"true":
             self.record_heartbeat()

@@ -134,7 +134,7 @@ BOOKS_BEHIND = AlertKind(
     " Stripe account, and restart the site.",
 )
 
-# The code `bank-refund-unbooked` is reserved: owners' scripts may give it another meaning.
+# Releases up to 0.11.0 had the code `bank-refund-unbooked`, so it must not get another meaning.
 
 TEST_KEY = AlertKind(
     code="bank-test-key",

@@ -1,7 +1,7 @@
 """Finds an owner's books of receipts.
 
-A site has one book. The books that it has continued stay where they are, so
-the same document can be found twice.
+A site has one book. 0.2.0 had one for each program, and these stay where they are, so the same
+document can be found twice.
 """
 
 import os

@@ -21,7 +21,7 @@ def find_receipt(typed: str, *, near: Iterable[Path | None]) -> SaleDocument | N
     """Return the receipt with a number or an id; None if no book near some paths has that id.
 
     Raises:
-        InputError: No receipt has this number, or two books have given it.
+        InputError: No receipt has this number, or two books of 0.2.0 have given it.
     """
     books = books_near(near)
     name = receipt_id(typed)

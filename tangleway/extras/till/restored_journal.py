@@ -28,7 +28,7 @@ async def is_old_copy(spent: SpentTokens, payments: SignedPayments) -> bool:
     async for payment in payments.unknown(number):
         if isinstance(payment, Forgotten):
             # The journal cannot be checked. It is only trusted if it has no number for this
-            # account yet.
+            # account yet, like the journals of 0.1.0.
             return not await payments.is_new()
         if payment["kind"] == Kind.TRANSFER and payment["digest"].tobytes() != ZERO:
             is_old = not await spent.has_payment(payment)

@@ -236,7 +236,7 @@ class Watcher:
 
         Raises:
             NodeSilentError: The node did not answer in time.
-            RequestRefusedError: The node does not know this question.
+            RequestRefusedError: The node has too many questions.
         """
         reply, frames = await self._ask(Operators, lambda number: AskOperators(request=number))
         return reply.operators, b"".join(frames)

@@ -180,7 +180,7 @@ class LocalLog(DatabaseLog):
     async def _free_space(self, dropped_bytes: int) -> None:
         """Remove free pages from the file, in small steps.
 
-        A file that does not support this is rewritten once first.
+        A file of an earlier release may not support this, and is rewritten once first.
         """
         self._check_writable()
         try:

@@ -280,7 +280,7 @@ class SnapshotManager:
     def _without_forged(self, note: Note) -> Note:
         """Remove signatures that name a party of the policy, but were not made with its key.
 
-        A stored note may be full of them, with no room for a quorum.
+        A note that 0.1.0 has stored may be full of them, with no room for a quorum.
         """
         keys = [self.policy.log, *self.policy.validators]
         if self._signer is not None:

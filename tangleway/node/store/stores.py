@@ -169,7 +169,7 @@ def check_server(directory: DataDirectory, address: "StoreAddress", *, notes: bo
             " directory."
         )
     noted = noted_store(directory.path)
-    # An empty file names no place.
+    # Up to 0.6.0, a power cut could leave the file empty.
     if noted and not address.is_same(parse_store(noted, schema=address.schema)):
         raise StoreError(
             f"The ledger of {directory.path} is in another place, see {note_of(directory.path)}:"

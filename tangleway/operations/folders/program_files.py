@@ -329,7 +329,7 @@ def _settings_of(folder: Path) -> Path | None:
     start = site.last_start(folder)
     if start is not None:
         return _normal(start.settings_file) if Path(start.settings_file).is_file() else None
-    for file in sorted(folder.parent.glob("*.toml")):  # No note names the file.
+    for file in sorted(folder.parent.glob("*.toml")):  # 0.1.0 may have saved no note.
         with suppress(TanglewayError):
             if "ledger" in read_table(file) and site.site_folder(file) == folder:
                 return file

@@ -79,7 +79,7 @@ def site_folder(settings_file: Path) -> Path | None:
     if has_own_files or not seller.name:
         return None
 
-    # No note names the folder.
+    # The site has never run, or only with 0.1.0, which may have saved no note.
     usual = [default_folder(verb, seller.name) for verb in AGENT_PROGRAMS]
     if found := next(filter(is_site_folder, usual), None):
         return found

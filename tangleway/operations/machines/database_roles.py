@@ -32,7 +32,7 @@ def create_roles(servers: DatabaseServers) -> None:
 
         role = sql.Identifier(node.user)
         session.execute(sql.SQL("GRANT CREATE ON DATABASE postgres TO {}").format(role))
-        if session.execute(_HAS_SCHEMA, [schema]).rowcount:  # The superuser may own it.
+        if session.execute(_HAS_SCHEMA, [schema]).rowcount:  # In 0.6.0, the superuser owned it.
             name = sql.Identifier(schema)
             session.execute(sql.SQL("ALTER SCHEMA {} OWNER TO {}").format(name, role))
         for (table,) in session.execute(_TABLES, [schema]).fetchall():

@@ -20,7 +20,7 @@ from tangleway.settings import load
 
 
 class OwnDatabase:
-    """The database in a machine's folder, which is converted if it needs that: see `upgrading`.
+    """The database in a machine's folder, which is converted if it is from 0.6.0: see `upgrading`.
 
     Raises:
         InputError: The folder is invalid, or a program that it needs cannot run here.

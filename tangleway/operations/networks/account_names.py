@@ -57,7 +57,7 @@ class KeyCheck(_Row, table=True):
     key: bytes = Field(primary_key=True)
     successor: bytes | None = None
     is_card: bool | None = None
-    """Whether `ledger card` made the key; None if that is unknown."""
+    """Whether `ledger card` made the key; None if a release before 0.5.0 has named it."""
     confirmed_us: int = 0
     """When the treasurer last typed its address to name it. [µs since 1970]"""
     genesis_id: bytes = b""

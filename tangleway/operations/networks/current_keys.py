@@ -20,7 +20,7 @@ class CurrentKey(NamedTuple):
     is_certain: bool
     """False if a pruned transaction may have replaced the key."""
     is_assumed_card: bool = False
-    """Whether it is an empty account of unknown origin, which is probably a card."""
+    """Whether it is an empty account that was named before 0.5.0, and is probably a card."""
 
 
 class CurrentKeys:
@@ -90,7 +90,8 @@ class CurrentKeys:
     def _may_be_card(self, check: KeyCheck) -> bool:
         if check.is_card is not None:
             return check.is_card
-        named = self._accounts.get(check.key)  # Its origin is unknown.
+        # Releases before 0.5.0 did not record what is a card.
+        named = self._accounts.get(check.key)
         return named is not None and named.kind == AccountKind.HOLDER
 
     async def _has_transaction(self, key: bytes, *, sequence: int) -> bool:

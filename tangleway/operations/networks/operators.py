@@ -142,7 +142,8 @@ def write_invitation(
     policy = read_policy(inner / POLICY)
 
     earlier = Invitation.in_folder(outer) or Invitation.in_folder(inner)
-    if earlier is None:  # The network's only operator runs its broker.
+    # A network from before 0.3.0 has no invitation, and its only operator runs its broker.
+    if earlier is None:
         broker = usual_broker(outer, network.node.endpoint)
         known = [OperatorAddress(name=network.name, node=network.node.endpoint, broker=broker)]
     else:

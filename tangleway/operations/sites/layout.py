@@ -245,7 +245,11 @@ class SiteLayout:
 
     @cached_property
     def kiosk_data(self) -> Path:
-        """The kiosk's folder. A kiosk that has moved in keeps the one that it had."""
+        """The kiosk's folder. One that has moved in keeps the folder that it had.
+
+        `kiosk-data` is where earlier releases kept it. It is not moved, because backups and owners'
+        scripts name it.
+        """
         usual = self.data / "kiosk"
         released = self.folder / "kiosk-data"
         if named := self._inner("kiosk").get("data"):

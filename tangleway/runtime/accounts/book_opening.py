@@ -59,7 +59,7 @@ def require_book(book: ReceiptBook, noted: Sequence[ReceiptBook]) -> None:
 def join_books(
     book: ReceiptBook, *, noted: Sequence[ReceiptBook], folders: Sequence[Path], now_us: int
 ) -> None:
-    """Let a book continue the `noted` ones, and those in some other folders.
+    """Let a book continue the `noted` ones, and those that 0.2.0 has left in some folders.
 
     Raises:
         MissingFileError: See `require_book`.

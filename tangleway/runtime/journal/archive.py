@@ -46,8 +46,8 @@ class ArchivingJournal(Protocol):
     async def release_space(self) -> None:
         """Return the free space to the disk, if the file does not do that by itself.
 
-        This rewrites the file once, and saves wait for that. Afterwards, the file shrinks by
-        itself, like a new journal.
+        Only journals that 0.1.0 has created need that. It rewrites the file once, and saves wait
+        for it. Afterwards, the file shrinks by itself, like a new journal.
         """
 
     async def sales_without_bills(self, since_us: int) -> list[Entry]:

@@ -196,7 +196,8 @@ INDEXES = (
     _ended_index("dialogue_unsold", IS_UNSOLD),
     _partner_index(),
 )
-"""The partial indexes of the dialogues. A journal without them gets them when it is opened."""
+"""The partial indexes of the dialogues. A journal of an earlier release may lack them, and gets
+them when it is opened."""
 
 
 BILL = """(
