@@ -13,22 +13,11 @@ from tangleway.alerts.alert import Alert, AlertCode
 from tangleway.alerts.problem import GENERAL
 from tangleway.supervision.notifier import ENDED, UNSENT, Notification
 from tangleway.supervision.small_database import transaction
+from tangleway.upgrades.notifications import move_posts
 
 
 class _NotificationTables(SQLModel, registry=registry()):
     """The base class of this module's tables."""
-
-
-class _ReleasedRow(_NotificationTables, table=True):
-    """A `NotificationRow` of releases up to 0.10.0, which have no kinds."""
-
-    __tablename__ = "post"
-
-    subject: str = Field(primary_key=True)
-    code: str = Field(primary_key=True)
-    about: str = Field(primary_key=True)
-    problem: str
-    state: str
 
 
 class NotificationRow(_NotificationTables, table=True):
@@ -68,9 +57,7 @@ class NotificationBook:
                 suppress(UnavailableError),
                 transaction(self._file, NotificationRow.metadata) as file,
             ):
-                for released in file.exec(select(_ReleasedRow)).all():
-                    file.merge(NotificationRow(**released.model_dump(), kind=GENERAL))
-                    file.delete(released)
+                move_posts(file.connection())
                 rows = file.exec(select(NotificationRow)).all()
                 began_us = {each.key: each.at_us for each in file.exec(select(BeginningRow))}
         return [Notification(_alert_of(each, began_us), each.state) for each in rows]
