@@ -85,7 +85,7 @@ class RestorableTown:
         """Lose the agents of a backup, and start them again from it.
 
         Args:
-            resends_holds: Whether the cars submit their lost holds again, as those of 0.12.0 do.
+            resends_holds: Whether the cars submit their lost holds again, as any buyer may.
         """
         ledger = self.town.ledger
         for name in backup.journals:
