@@ -92,7 +92,7 @@ def sockets_in(settings: ChargerSettings) -> dict[str, OutletSocket]:
 
 
 def saved_sockets(journal: JournalReader) -> Sockets:
-    """Return the sockets of the site's latest start; none if that was before 0.12.0."""
+    """Return the sockets of the site's latest start; releases before 0.12.0 saved none."""
     saved = journal.named_notes(NOTE).get(NOTE)
     return msgspec.json.decode(saved, type=NOTE.value_type).sockets if saved else {}
 

@@ -236,7 +236,7 @@ class Watcher:
 
         Raises:
             NodeSilentError: The node did not answer in time.
-            RequestRefusedError: The node has too many questions.
+            RequestRefusedError: The node is too busy.
         """
         reply, frames = await self._ask(Operators, lambda number: AskOperators(request=number))
         return reply.operators, b"".join(frames)

@@ -51,7 +51,7 @@ _ONE_WRITER = text(
 
 _COLUMNS = text("SELECT attname FROM pg_attribute WHERE attrelid = to_regclass('town_file')")
 _ADD_VERSION = text("ALTER TABLE town_file ADD COLUMN version integer NOT NULL DEFAULT 0")
-"""Completes a table that an earlier release has created, in the database that all machines share."""
+"""Completes a table that an earlier release has created in the shared database."""
 
 _HAS_SCHEMA = text("SELECT FROM pg_namespace WHERE nspname = :schema")
 

@@ -247,8 +247,7 @@ class SiteLayout:
     def kiosk_data(self) -> Path:
         """The kiosk's folder. One that has moved in keeps the folder that it had.
 
-        `kiosk-data` is where earlier releases kept it. It is not moved, because backups and owners'
-        scripts name it.
+        `kiosk-data` is where earlier releases kept it.
         """
         usual = self.data / "kiosk"
         released = self.folder / "kiosk-data"
