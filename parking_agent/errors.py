@@ -18,8 +18,6 @@ from tangleway.runtime import (
     DriverError as DriverError,
     DriverFaultedError as DriverFaultedError,
     DriverRefusedError as DriverRefusedError,
-    DriverSilentError as DriverSilentError,
-    UnknownDriverError as UnknownDriverError,
 )
 
 

@@ -6,8 +6,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from ledger_core.units import US_PER_S
-from parking_agent.barriers import has_sensor, reports_open, vehicle_seen
+from parking_agent.barriers import has_sensor, vehicle_seen
 from parking_agent.drivers import Capability, GateDriver
+from parking_agent.drivers.contract import reports_open
 from parking_agent.gate_view import LaneView
 from tangleway.runtime import Clock
 

@@ -42,18 +42,14 @@ from parking_agent.gates.uncollected_tolls import UncollectedTolls
 from parking_agent.held_open import HeldOpen
 from parking_agent.lane_watch import LaneWatch
 from parking_agent.operator_commands import (
-    ALL_BARRIERS as ALL_BARRIERS,
-    EVERYBODY as EVERYBODY,
-    TEXT_LENGTH_MAX as TEXT_LENGTH_MAX,
-    NotedOrder as NotedOrder,
-    OperatorCommand as OperatorCommand,
-    Reply as Reply,
-    SiteStanding as SiteStanding,
-    Verb as Verb,
-    check_barrier as check_barrier,
-    operator_socket_path as operator_socket_path,
+    ALL_BARRIERS,
+    NotedOrder,
+    OperatorCommand,
+    Reply,
+    SiteStanding,
+    Verb,
 )
-from parking_agent.parking_by_hand import ParkingByHand as ParkingByHand
+from parking_agent.parking_by_hand import ParkingByHand
 from tangleway.alerts.faults import Faults
 from tangleway.basics.plate_text import hide_plate
 from tangleway.negotiation import DialogueState

@@ -11,8 +11,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from charger_agent.policy import BEGIN_S
+from charger_agent.power.wiring import PHASES
 from charger_agent.settings import ChargerSettings
-from charger_agent.site import PHASES, Outlet, Site
+from charger_agent.site import Outlet, Site
 from charger_agent.visit import needed_in_s
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.negotiation import Cfp, ElementKind

@@ -12,9 +12,10 @@ from parking_agent.car_parks.car_finder import CarFinder
 from parking_agent.car_parks.departures import Departures
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
-from parking_agent.car_parks.stays import PAID_LATER, ParkedCar
+from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.first_car import NOT_FIRST, FirstCarCheck
 from tangleway.negotiation import (
+    PAID_LATER,
     UNKNOWN_STAY,
     Cfp,
     Deferral,

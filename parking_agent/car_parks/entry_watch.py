@@ -7,11 +7,12 @@ marked as gone, so it resumes if the car is inside after all.
 
 from ledger_core import SUPPLY_MAX
 from ledger_core.units import S_PER_HOUR, US_PER_S
-from parking_agent.barriers import SENSOR_POLL_INTERVAL_S, reports_open, vehicle_seen
+from parking_agent.barriers import SENSOR_POLL_INTERVAL_S, vehicle_seen
 from parking_agent.car_parks.departures import Departures
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.car_parks.stays import ParkedCar
+from parking_agent.drivers.contract import reports_open
 from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX
 from tangleway.negotiation import Cause
 

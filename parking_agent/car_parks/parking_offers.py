@@ -21,9 +21,10 @@ from parking_agent.car_parks.car_finder import NOTHING_IS_DUE, CarFinder
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.sales import QuotedDebt
 from parking_agent.car_parks.site_barriers import SiteBarriers
-from parking_agent.car_parks.stays import NO_BAY, PAID_LATER, Debt, ParkedCar, promised_debt
+from parking_agent.car_parks.stays import NO_BAY, Debt, ParkedCar, promised_debt
 from parking_agent.policy import stay_limits
 from tangleway.negotiation import (
+    PAID_LATER,
     PLACE_LENGTH_MAX,
     VIA,
     Cause,

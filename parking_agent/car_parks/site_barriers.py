@@ -10,7 +10,6 @@ from parking_agent.barriers import (
     has_sensor,
     join_barriers,
     let_through,
-    reports_open,
     shared_relay_alerts,
     vehicle_seen,
     wiring_alert,
@@ -21,6 +20,7 @@ from parking_agent.car_parks.pass_rules import PassRules
 from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.car_parks.way_in import WayIn
 from parking_agent.drivers import GateDriver
+from parking_agent.drivers.contract import reports_open
 from parking_agent.passes.barrier import PassBarrier
 from parking_agent.settings import ENTRY, EXIT, BarrierSettings
 from parking_agent.stuck_cars import StuckCars

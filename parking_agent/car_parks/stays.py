@@ -25,7 +25,6 @@ from parking_agent.errors import PassbackError
 from parking_agent.plates import Plate
 from parking_agent.policy import FREE, LATE_S
 from tangleway.negotiation import (
-    PAID_LATER as PAID_LATER,
     AnyReason,
     Cause,
     DialogueEnd,

@@ -15,10 +15,10 @@ from typing import Annotated, Any
 
 import msgspec
 
-from parking_agent.drivers.mqtt_sensor import ValidFor, time_of
+from parking_agent.drivers.mqtt_sensor import ValidFor
 from parking_agent.drivers.push_sensor import PushSensor, has_path
-from parking_agent.drivers.sensing import ABSENT, PRESENT, Scalar, SensorSetup, meaning_of, value_at
-from tangleway.devices import UNREADABLE, DeviceMessage, fields_of
+from parking_agent.drivers.sensing import ABSENT, PRESENT, Scalar, SensorSetup, meaning_of
+from tangleway.devices import UNREADABLE, DeviceMessage, fields_of, time_of, value_at
 from tangleway.runtime import BrokerOptions, driver_options
 
 REPEATS_KEPT = 64

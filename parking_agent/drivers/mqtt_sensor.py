@@ -16,7 +16,7 @@ from parking_agent.drivers.sensing import (
     SensorSetup,
     meaning_of,
 )
-from tangleway.devices import DeviceMessage, document_of, time_of as time_of, value_at
+from tangleway.devices import DeviceMessage, document_of, time_of, value_at
 from tangleway.runtime import BrokerOptions, driver_options
 
 ValidFor = Annotated[float, msgspec.Meta(ge=0, le=604_800)]

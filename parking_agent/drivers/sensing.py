@@ -20,7 +20,6 @@ from structlog.typing import FilteringBoundLogger
 from ledger_core.units import US_PER_S
 from parking_agent.drivers.contract import GateDriver, Position, may_be_closed, trouble_of
 from tangleway.basics.python_versions import runtime_checkable
-from tangleway.devices import value_at as value_at
 from tangleway.devices.device_address import addresses_of
 from tangleway.runtime import Capability, Clock, DriverError, DriverSilentError
 

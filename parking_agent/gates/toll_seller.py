@@ -25,7 +25,6 @@ from parking_agent.barrier_connections import BarrierConnections
 from parking_agent.barriers import (
     let_through,
     new_gate,
-    reports_open,
     simulate_arrival,
     simulate_departure,
     vehicle_seen,
@@ -33,6 +32,7 @@ from parking_agent.barriers import (
 from parking_agent.cameras import Cameras
 from parking_agent.closures import Closure
 from parking_agent.drivers import GateDriver, lane_of
+from parking_agent.drivers.contract import reports_open
 from parking_agent.errors import SiteClosedError, UnknownCrossingError
 from parking_agent.first_car import FirstCarCheck
 from parking_agent.gate_view import PassView

@@ -23,7 +23,7 @@ from charger_agent import DriverSilentError
 from charger_agent.drivers import ChargerDriver, fail_safe_of, keeps_limits, unconfirmed_w
 from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.power import limit_watch, power_sharing
-from charger_agent.site import SiteLimits
+from charger_agent.power.wiring import SiteLimits
 from ledger_core import (
     SIGNATURES_MAX,
     Bytes,

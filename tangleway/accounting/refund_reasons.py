@@ -62,7 +62,8 @@ class RefundReasons:
 
     @cached_property
     def _of_gates(self) -> list[_Command]:
-        from parking_agent.operator_console import ORDER_NOTE, NotedOrder, Verb  # It loads slowly.
+        from parking_agent.operator_commands import NotedOrder, Verb  # It loads slowly.
+        from parking_agent.operator_console import ORDER_NOTE  # It loads slowly.
 
         commands = []
         for path in self._journals:

@@ -4,9 +4,10 @@ import datetime as dt
 import os
 from pathlib import Path
 
+from tangleway.basics.quiet_log import log_quietly
 from tangleway.buying import read_card
 from tangleway.scripting.bought import Bought as Bought
-from tangleway.scripting.calling import log_quietly, run_blocking
+from tangleway.scripting.calling import run_blocking
 from tangleway.scripting.checkout import Watch, folder_of, positive_quantity
 from tangleway.scripting.vehicle import Vehicle
 from vehicle_agent.real import CarBuyer, CarSettings, RealCar

@@ -14,7 +14,6 @@ from typing import Any, TypeVar
 
 from ledger_core import InputError
 from tangleway.basics.platforms import needs_linux
-from tangleway.basics.quiet_log import log_quietly as log_quietly
 
 ResultT = TypeVar("ResultT")
 

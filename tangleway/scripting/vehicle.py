@@ -13,13 +13,14 @@ from typing import Self
 import msgspec
 
 from ledger_core import TOKEN, InputError, RefusedError, UnavailableError
+from tangleway.basics.quiet_log import log_quietly
 from tangleway.basics.time_of_day import next_time_us
 from tangleway.buying import SOLD_BY, OfferRefusedError, PurchaseOrder, read_card
 from tangleway.negotiation import SERVICES, CarDetails, ElementKind, Service
 from tangleway.negotiation.messages import only_asked
 from tangleway.runtime import Advert
 from tangleway.scripting.bought import Bought, bought_in
-from tangleway.scripting.calling import log_quietly, refuse_windows
+from tangleway.scripting.calling import refuse_windows
 from tangleway.scripting.checkout import (
     FREE_CROSSING,
     ProgramPurchase,

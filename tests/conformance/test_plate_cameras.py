@@ -13,11 +13,10 @@ import pytest
 from parking_agent import BarrierSettings, DevicePorts, SensorSetup
 from parking_agent.drivers import load_camera
 from parking_agent.drivers.plate_cameras import PlateCamera
-from parking_agent.errors import UnknownDriverError
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import CameraSettings
 from tangleway.negotiation import DialogueEnd, Needs, Service, Terms
-from tangleway.runtime import BrokerSettings, SystemClock
+from tangleway.runtime import BrokerSettings, SystemClock, UnknownDriverError
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.parking.loop_gate import LOOP_GATE
 from tests.support.patience import until

@@ -21,11 +21,17 @@ from parking_agent.drivers import (
     relay_gate,
     trouble_of,
 )
-from parking_agent.errors import DriverSilentError, RetainedCommandError, UnknownDriverError
+from parking_agent.errors import RetainedCommandError
 from tangleway.lab.fakes import obey
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
 from tangleway.lab.fakes.tasmota import FakeTasmota
-from tangleway.runtime import BrokerSettings, DeviceUnansweredError, embedded_broker
+from tangleway.runtime import (
+    BrokerSettings,
+    DeviceUnansweredError,
+    DriverSilentError,
+    UnknownDriverError,
+    embedded_broker,
+)
 from tangleway.runtime.clock import pass_turns
 from tests.support.drivers.relay_rig import LeapingClock, RelayRig, on_bench
 from tests.support.patience import until

@@ -10,11 +10,10 @@ from charger_agent.drivers.ocpp.connection import payloads, wire
 from charger_agent.errors import CallRefusedError
 from ledger_core import KeyPair, PolicyChange
 from ledger_core.engines.lanes.curve import decode
-from parking_agent.drivers.mqtt_sensor import time_of
-from parking_agent.drivers.sensing import meaning_of, value_at
+from parking_agent.drivers.sensing import meaning_of
 from parking_agent.plates import Plate
 from tangleway.dashboard.drawing.query import parse as parse_query
-from tangleway.devices import fields_of
+from tangleway.devices import fields_of, time_of, value_at
 from tangleway.extras.channels import Channel
 from tangleway.extras.channels.absences import Absence, parse_absences
 from tangleway.extras.channels.annex import SIGNATURE_SIZE, Annex, seal_topics, sign_payload

@@ -11,7 +11,6 @@ import msgspec
 
 from ledger_core import remembered_signatures
 from parking_agent.drivers.simulated import SimulatedGate
-from parking_agent.errors import DriverSilentError
 from scenarios.checks.invariants import check_all
 from scenarios.schema.document import Scenario
 from scenarios.simulation.loop import VirtualLoop
@@ -19,6 +18,7 @@ from scenarios.simulation.play import evidence_of, no_agent_failed, rare_collect
 from scenarios.simulation.telemetry import unlogged
 from scenarios.simulation.world import World
 from tangleway.negotiation import Role
+from tangleway.runtime import DriverSilentError
 
 HOUR = 6_000_000
 """What an hour costs; overstay costs twice that. [base units]"""

@@ -11,12 +11,11 @@ import structlog
 from ledger_core import KeyPair
 from parking_agent import ParkingSettings, TollSettings
 from parking_agent.agent import parking_device_host
-from parking_agent.errors import DriverSilentError
 from parking_agent.toll import KIND
 from tangleway.cli.watching.own_gates import gate_links
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.model import new_model
-from tangleway.runtime import EarlyPorts, SqlJournal, SystemClock
+from tangleway.runtime import DriverSilentError, EarlyPorts, SqlJournal, SystemClock
 from tangleway.settings import load
 from tests.support.parking.loop_gate import LOOP_GATE, LoopGate
 from tests.support.patience import until

@@ -3,7 +3,7 @@
 import pytest
 
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
-from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_by_hand import ParkingByHand
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs

@@ -6,13 +6,9 @@ import pytest
 import structlog
 
 from ledger_core import RefusedError
-from parking_agent.operator_console import (
-    ALL_BARRIERS,
-    OperatorCommand,
-    OperatorConsole,
-    ParkingByHand,
-    Verb,
-)
+from parking_agent.operator_commands import ALL_BARRIERS, OperatorCommand, Verb
+from parking_agent.operator_console import OperatorConsole
+from parking_agent.parking_by_hand import ParkingByHand
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import Refunds
 from tests.parking.bench import HOUR, Bench, Relay, car, play

@@ -6,7 +6,7 @@ import json
 import pytest
 
 from parking_agent import ParkingSettings
-from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_by_hand import ParkingByHand
 from parking_agent.plates import Plate
 from tangleway.alerts.alert import alert_of
 from tangleway.alerts.kinds.barriers import BARRIER_FAULT

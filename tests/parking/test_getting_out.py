@@ -2,7 +2,7 @@
 
 import pytest
 
-from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_by_hand import ParkingByHand
 from tangleway.runtime import Wallet
 from tangleway.runtime.sessions.sale import SellerSession
 from tests.parking.bench import HOUR, Relay, car, play

@@ -2,7 +2,7 @@
 
 import pytest
 
-from parking_agent.errors import DriverSilentError
+from tangleway.runtime import DriverSilentError
 from tests.parking import bench as parking
 from tests.parking.bench import Relay, car, play
 

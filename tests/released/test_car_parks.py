@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from parking_agent import PARKED_NOTE
-from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_by_hand import ParkingByHand
 from tests.released.car_parks import Square, open_square
 from tests.released.debts import until
 from tests.released.releases import recorded

@@ -14,7 +14,8 @@ import structlog
 
 from parking_agent.car_parks.outages import QUEUE_REPORTED_S
 from parking_agent.operator_commands import Reply
-from parking_agent.operator_console import OperatorConsole, ParkingByHand
+from parking_agent.operator_console import OperatorConsole
+from parking_agent.parking_by_hand import ParkingByHand
 from parking_agent.passes.barrier import DRIVE_OFF_S
 from tangleway.cli import gate_orders
 from tangleway.runtime import MemoryJournal

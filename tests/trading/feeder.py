@@ -3,9 +3,9 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
+from tangleway.extra_settings.grid import CapacityPricing
 from tangleway.extras.grid import FeederAgent, FeederSettings, FeederSite
 from tangleway.extras.grid.agent import FEEDER_ROLE
-from tangleway.extras.grid.policy import CapacityPricing
 from tangleway.negotiation import Booking, Needs, Service
 from tangleway.runtime import BuyerSession, ClockSettings
 from tests.support.patience import beside

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from tangleway.capacity import QUARTER_S, PowerOptions
-from tangleway.extras.grid.policy import CapacityPricing
+from tangleway.extra_settings.grid import CapacityPricing
 from tangleway.runtime import ClockSettings, MemoryLink
 from tests.support.town.town import Town
 from tests.trading.feeder import PRICE, SPEED, feeder, open_feeder

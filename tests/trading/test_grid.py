@@ -5,9 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from charger_agent.settings import BookingSettings
 from tangleway.capacity import QUARTER_S, ImportCapacity, OperatorSettings
 from tangleway.extras.grid.agent import CREDIT_NOTE
-from tangleway.extras.grid.buyer import BookingSettings, CapacityBuyer, granted
+from tangleway.extras.grid.buyer import CapacityBuyer, granted
 from tangleway.negotiation import State
 from tangleway.runtime import (
     AgentSettings,

@@ -3,8 +3,9 @@
 from contextlib import asynccontextmanager
 
 from charger_agent.power.grid_connection import connection_alerts
+from charger_agent.settings import BookingSettings
 from tangleway.capacity import QUARTER_S, ImportCapacity
-from tangleway.extras.grid.buyer import BookingSettings, CapacityBuyer
+from tangleway.extras.grid.buyer import CapacityBuyer
 from tangleway.runtime import AgentSettings, ClockSettings
 from tests.support.patience import beside
 from tests.support.town.town import LEDGER, Town

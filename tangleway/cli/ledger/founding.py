@@ -25,8 +25,8 @@ from tangleway.cli.terminal.check_output import log_to_stderr
 from tangleway.node import read_genesis
 from tangleway.node.operators import INVITATION, Invitation
 from tangleway.node.protocol import OperatorAddress
-from tangleway.operations.folders.network_currency import named_currency
-from tangleway.operations.folders.network_folder import AGENTS, POLICY, TREASURY
+from tangleway.operations.folders.network_currency import AGENTS, named_currency
+from tangleway.operations.folders.network_folder import POLICY, TREASURY
 from tangleway.operations.machines.folders import (
     check_length,
     operator_on,

@@ -51,9 +51,8 @@ from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
 from tangleway.operations.backups.backup_folder import copy_file, copy_journal
 from tangleway.operations.folders import site_folder as site
 from tangleway.operations.folders.in_use import is_ledger_in_use
-from tangleway.operations.folders.network_currency import adopt_currency
+from tangleway.operations.folders.network_currency import AGENTS, adopt_currency
 from tangleway.operations.folders.network_folder import (
-    AGENTS,
     BROKER,
     CUSTOMERS,
     NAMES,

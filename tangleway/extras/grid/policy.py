@@ -6,7 +6,7 @@ A booking has one price: the mean of its quarter hours, weighted by the booked p
 import datetime as dt
 from collections.abc import Callable
 
-from tangleway.extra_settings.grid import CapacityPricing as CapacityPricing
+from tangleway.extra_settings.grid import CapacityPricing
 from tangleway.negotiation import (
     Booking,
     Element,

@@ -6,7 +6,8 @@ import tangleway.basics.plain_structlog  # noqa: F401 (before anything imports s
 
 import sys
 
-from tangleway.extras.till.till import TILL_ROLE, TillAgent, TillSettings
+from tangleway.extra_settings.till import TillSettings
+from tangleway.extras.till.till import TILL_ROLE, TillAgent
 from tangleway.runtime import AgentKind
 
 KIND = AgentKind(

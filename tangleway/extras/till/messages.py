@@ -10,7 +10,7 @@ from typing import Annotated
 import msgspec
 
 from ledger_core import RefusedError
-from tangleway.extra_settings.till import TOKENS_MAX as TOKENS_MAX
+from tangleway.extra_settings.till import TOKENS_MAX
 
 TEXT = b"tangleway token"
 """The text at the end of each token's message; it is the same for all tokens."""

@@ -27,12 +27,12 @@ import msgspec
 
 from ledger_core import InputError, RefusedError, UnavailableError, format_sum
 from ledger_core.units import ceil_div
+from tangleway.extra_settings.till import TOKENS_MAX
 from tangleway.extras.till.blind_signatures import Draft, PublicKey, finish_all
 from tangleway.extras.till.errors import ForgedTokenError, SpentTokenError
 from tangleway.extras.till.key_epochs import GOOD_FOR, RENEWED_AFTER
 from tangleway.extras.till.messages import (
     TEXT,
-    TOKENS_MAX,
     Answer,
     Paid,
     Purchase,

@@ -8,7 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from ledger_core import InputError
-from tangleway.operations.folders.network_folder import AGENTS, TREASURY, KnownNetwork, node_in
+from tangleway.operations.folders.network_currency import AGENTS
+from tangleway.operations.folders.network_folder import TREASURY, KnownNetwork, node_in
 from tangleway.operations.folders.watched_site import WatchedSite
 from tangleway.operations.sites.layout import SiteLayout, whole_site
 

@@ -19,8 +19,8 @@ from tangleway.buying import read_card
 from tangleway.node.operators import INVITATION, SAVED_NETWORK
 from tangleway.node.store import has_ledger
 from tangleway.operations.folders import site_folder as site
+from tangleway.operations.folders.network_currency import AGENTS
 from tangleway.operations.folders.network_folder import (
-    AGENTS,
     MACHINE,
     NAMES,
     TREASURY,

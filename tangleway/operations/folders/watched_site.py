@@ -8,8 +8,8 @@ import msgspec
 from ledger_core import InputError, UnavailableError
 from tangleway.node import read_policy
 from tangleway.node.operators import INVITATION, Invitation
+from tangleway.operations.folders.network_currency import AGENTS
 from tangleway.operations.folders.network_folder import (
-    AGENTS,
     POLICY,
     KnownNetwork,
     read_broker_url,

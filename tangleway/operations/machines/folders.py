@@ -13,16 +13,10 @@ from tangleway.basics.whole_files import write_whole
 from tangleway.node.operators import broker_place
 from tangleway.node.protocol import OperatorAddress
 from tangleway.node.store import parse_store
+from tangleway.operations.folders.network_folder import MACHINE
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
 from tangleway.operations.machines.database_files import POSTGRESQL, DatabaseFiles
-from tangleway.operations.machines.machine import (
-    DATABASE,
-    IMPORT,
-    MACHINE,
-    Host,
-    TownMachine,
-    member_name,
-)
+from tangleway.operations.machines.machine import DATABASE, IMPORT, Host, TownMachine, member_name
 from tangleway.operations.networks.operators import listening_at, operator_at
 from tangleway.settings import SettingsError, dump, read_table
 from tangleway.settings.editing import change_settings

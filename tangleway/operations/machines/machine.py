@@ -7,7 +7,7 @@ import msgspec
 
 from tangleway.node import NodeSettings
 from tangleway.node.store import StoreAddress, parse_store
-from tangleway.operations.folders.network_folder import MACHINE as MACHINE
+from tangleway.operations.folders.network_folder import MACHINE
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
 from tangleway.settings import SettingsError, load
 

@@ -25,7 +25,8 @@ from sqlmodel import Field, SQLModel
 from tangleway.basics.private_files import write_private
 from tangleway.node.operators import INVITATION, Invitation
 from tangleway.node.store import PostgresDatabase
-from tangleway.operations.folders.network_folder import AGENTS, KNOWN_SELLERS, POLICY
+from tangleway.operations.folders.network_currency import AGENTS
+from tangleway.operations.folders.network_folder import KNOWN_SELLERS, POLICY
 from tangleway.operations.machines.machine import IMPORTED, RETIRED
 
 OPEN_ALERTS = "town.posts"

@@ -6,7 +6,7 @@ from pathlib import Path
 from tangleway.basics.commands import command_line
 from tangleway.node.operators import INVITATION, Invitation
 from tangleway.node.protocol import OperatorAddress
-from tangleway.operations.folders.network_folder import AGENTS
+from tangleway.operations.folders.network_currency import AGENTS
 from tangleway.operations.networks.accepting import VALIDATOR_RISK
 
 

@@ -33,8 +33,8 @@ from ledger_core import Currency, TanglewayError, currency_in_use, using_currenc
 from tangleway.basics.user_files import SETTINGS_BYTES_MAX, read_file
 from tangleway.node import read_policy
 from tangleway.node.operators import INVITATION
+from tangleway.operations.folders.network_currency import AGENTS
 from tangleway.operations.folders.network_folder import (
-    AGENTS,
     CUSTOMERS,
     POLICY,
     network_name,

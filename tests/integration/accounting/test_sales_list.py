@@ -15,7 +15,8 @@ from msgspec.structs import replace
 from charger_agent.staff import SiteEvent, SiteEventKind
 from charger_agent.staff.events import EventLog
 from ledger_core import TOKEN, TOKENS, using_currency
-from parking_agent.operator_console import ORDER_NOTE, NotedOrder, OperatorCommand, Verb
+from parking_agent.operator_commands import NotedOrder, OperatorCommand, Verb
+from parking_agent.operator_console import ORDER_NOTE
 from tangleway.cli.sessions.dashboard_source import OwnSales
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.model import new_model, sales_total

@@ -12,9 +12,9 @@ import aiomqtt
 import pytest
 
 from parking_agent import DriverError, DriverFaultedError, Position
-from parking_agent.errors import DriverSilentError, RetainedCommandError
+from parking_agent.errors import RetainedCommandError
 from tangleway.lab.fakes import obey
-from tangleway.runtime import BrokerSettings, pass_turns
+from tangleway.runtime import BrokerSettings, DriverSilentError, pass_turns
 from tests.support.drivers.relay_rig import PATIENCE_S, RelayRig, on_bench
 from tests.support.patience import until
 from tests.support.processes.servers import free_port, mosquitto

@@ -13,13 +13,12 @@ import msgspec
 
 from parking_agent import BarrierSettings, DevicePorts, GateDriver, Position
 from parking_agent.barriers import new_gate
-from parking_agent.errors import DriverSilentError
 from parking_agent.settings import SensorSettings
 from tangleway.lab.driver_suite.gate_suite import GateRig
 from tangleway.lab.fakes import FakeDevice, find_fake, obey
 from tangleway.lab.fakes.broker_connection import BrokerConnection
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
-from tangleway.runtime import BrokerSettings, SystemClock, embedded_broker
+from tangleway.runtime import BrokerSettings, DriverSilentError, SystemClock, embedded_broker
 from tangleway.runtime.clock import pass_turns
 from tests.support.drivers.setups import fake_setup
 from tests.support.patience import PATIENCE_S

@@ -9,10 +9,11 @@ import msgspec
 
 from ledger_core import Records, RefusedError, transfer
 from ledger_core.units import US_PER_DAY
+from tangleway.extra_settings.till import TillSettings
 from tangleway.extras.till.blind_signatures import SALT_SIZE, _encode
 from tangleway.extras.till.key_epochs import DAYS, change_for
 from tangleway.extras.till.messages import TEXT, Answer, Purchase, Redemption, digest_of
-from tangleway.extras.till.till import TILL_ROLE, TillAgent, TillSettings
+from tangleway.extras.till.till import TILL_ROLE, TillAgent
 from tangleway.extras.till.token_store import CHANGE_NOTE, HELD_NOTE, TokenStore
 from tangleway.runtime import MemoryJournal, Runtime
 from tests.support.patience import beside

@@ -19,7 +19,7 @@ from parking_agent.barriers import (
     join_barriers,
     let_through,
 )
-from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_by_hand import ParkingByHand
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import Capability, DriverFaultedError, DriverSilentError

@@ -12,7 +12,6 @@ from parking_agent import DevicePorts, ParkingSettings
 from parking_agent.car_parks.bay_sensors import POLL_INTERVAL_S
 from parking_agent.car_parks.departures import BAY_LEFT_S, DRIVE_OUT_S
 from parking_agent.drivers import SensorSetup
-from parking_agent.errors import DriverSilentError
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import SensorSettings
 from tangleway.negotiation import (
@@ -24,7 +23,7 @@ from tangleway.negotiation import (
     Terms,
     Usage,
 )
-from tangleway.runtime import PRESENT_KEPT_S, DeliveryOverError, MemoryJournal
+from tangleway.runtime import PRESENT_KEPT_S, DeliveryOverError, DriverSilentError, MemoryJournal
 from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import car_park

@@ -7,7 +7,8 @@ import msgspec
 import pytest
 
 from parking_agent.car_parks.way_out import QUEUE_FREE_S
-from parking_agent.operator_console import OperatorConsole, ParkingByHand
+from parking_agent.operator_console import OperatorConsole
+from parking_agent.parking_by_hand import ParkingByHand
 from tangleway.cli.gate import _status_lines
 from tangleway.negotiation import (
     WAY_IS_FREE,

@@ -14,7 +14,7 @@ from parking_agent.car_parks.stays import Passback
 from parking_agent.car_parks.way_in import STRANGER_S
 from parking_agent.car_parks.way_out import TOO_SLOW_S
 from parking_agent.errors import PassbackError
-from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_by_hand import ParkingByHand
 from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX
 from parking_agent.passes.lane import NEXT_DRIVER_S
 from parking_agent.plates import Plate

@@ -11,14 +11,8 @@ from ledger_core import UnavailableError
 from parking_agent import DevicePorts, Position
 from parking_agent.errors import SiteClosedError
 from parking_agent.gates.toll_seller import TollGateSeller
-from parking_agent.operator_console import (
-    ALL_BARRIERS,
-    ORDER_NOTE,
-    OperatorCommand,
-    OperatorConsole,
-    SiteStanding,
-    Verb,
-)
+from parking_agent.operator_commands import ALL_BARRIERS, OperatorCommand, SiteStanding, Verb
+from parking_agent.operator_console import ORDER_NOTE, OperatorConsole
 from tangleway.negotiation import Needs, Service, Terms
 from tangleway.runtime import DriverSilentError, MemoryJournal
 from tangleway.runtime.clock import ManualClock, pass_turns

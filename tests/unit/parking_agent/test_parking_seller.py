@@ -7,10 +7,10 @@ from parking_agent import BarrierSettings, DriverFaultedError, ParkingPricing, P
 from parking_agent.barrier_connections import RETRY_DELAY_S
 from parking_agent.car_parks.billing import PAY_WITHIN_S
 from parking_agent.car_parks.stays import Passback
-from parking_agent.errors import DriverSilentError, PassbackError
+from parking_agent.errors import PassbackError
 from tangleway.negotiation import Cfp, DialogueEnd, Needs, Service, State, StopReason, Terms, Usage
 from tangleway.negotiation.bill import Bill, next_chunk
-from tangleway.runtime import MemoryJournal, PlaceTakenError
+from tangleway.runtime import DriverSilentError, MemoryJournal, PlaceTakenError
 from tangleway.runtime.clock import pass_turns
 from tests.support.dialogues.memories import agreed, call_of, counter, ended_as, in_state, memory_of
 from tests.support.parking.park_bench import NEEDS, SPEED, Park

@@ -7,7 +7,7 @@ import pytest
 from parking_agent import DriverFaultedError, Position
 from parking_agent.drivers import GateDriverSetup
 from parking_agent.drivers.simulated import Barrier, SimulatedGate
-from parking_agent.errors import UnknownDriverError
+from tangleway.runtime import UnknownDriverError
 from tests.support.bench_clock import BenchClock
 
 

@@ -8,7 +8,7 @@ import pytest
 import parking_agent.gates.toll_seller
 from ledger_core import KeyPair, RefusedError, transfer
 from parking_agent import BarrierSettings, DevicePorts, DriverFaultedError, Position, TollPricing
-from parking_agent.errors import DriverSilentError, UnknownCrossingError
+from parking_agent.errors import UnknownCrossingError
 from parking_agent.gates.toll_seller import Outcome, TollCrossing, TollGate, TollGateSeller
 from parking_agent.gates.trust_book import RecentPayments, TrustBook
 from parking_agent.settings import OfflineSettings
@@ -29,7 +29,7 @@ from tangleway.negotiation import (
     Terms,
 )
 from tangleway.negotiation.arrears import arrears_after, arrears_in
-from tangleway.runtime import ClockSettings, pass_turns
+from tangleway.runtime import ClockSettings, DriverSilentError, pass_turns
 from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.memories import agreed, call_of, counter, in_state, memory_of
 from tests.support.ledger.signing import signed

@@ -8,7 +8,7 @@ from parking_agent import BarrierSettings, Position
 from parking_agent.car_parks.outages import QUEUE_REPORTED_S
 from parking_agent.car_parks.stays import ONLINE_EVERY_S
 from parking_agent.car_parks.way_out import QUEUE_FREE_S, TOO_SLOW_S
-from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_by_hand import ParkingByHand
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.passes.barrier import DRIVE_OFF_S, MISSED_MAX, TRAILER_GAP_S
 from parking_agent.passes.lane import NEXT_DRIVER_S

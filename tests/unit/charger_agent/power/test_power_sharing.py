@@ -13,8 +13,8 @@ from charger_agent.drivers import DriverNotes, MemoryNotes
 from charger_agent.power.power_sharing import FOLLOW_TIMEOUT_S, PowerSharing
 from charger_agent.power.power_state import PowerState
 from charger_agent.power.site_power import SitePower
+from charger_agent.power.wiring import SiteLimits
 from charger_agent.settings import CircuitSettings
-from charger_agent.site import SiteLimits
 from tangleway.runtime import DevicePorts
 from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.town.shops import charger

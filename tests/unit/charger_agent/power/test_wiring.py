@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from charger_agent import OutletSettings, SharedLimit
 from charger_agent.drivers import DriverSetup
 from charger_agent.drivers.goe import GoE
+from charger_agent.power.wiring import WIRES, Rotation, SiteLimits, Wiring, by_wire
 from charger_agent.settings import CircuitSettings
-from charger_agent.site import WIRES, Rotation, SiteLimits, Wiring, by_wire
 from tangleway.capacity import CapacitySource, MeterSettings
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.negotiation import Needs, Terms

@@ -18,7 +18,6 @@ from charger_agent import (
     session_token,
 )
 from charger_agent.drivers import MeterValue, SessionCost, loading
-from charger_agent.drivers.contract import SignedValue
 from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.errors import DriverImplausibleError
 from charger_agent.outlet_meter import (
@@ -42,6 +41,7 @@ from tangleway.negotiation import (
     Reading,
     Refusal,
     Service,
+    SignedValue,
     State,
     Terms,
 )

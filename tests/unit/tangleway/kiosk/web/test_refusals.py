@@ -6,7 +6,7 @@ import pytest
 
 from charger_agent import OutletSettings
 from parking_agent.closures import closure_of
-from parking_agent.operator_console import SiteStanding
+from parking_agent.operator_commands import SiteStanding
 from tangleway.kiosk import uncoded_reasons
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.negotiation import Cause, Explanation
