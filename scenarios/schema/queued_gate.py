@@ -6,7 +6,6 @@ negotiation is open in the queue.
 
 import sys
 from functools import partial
-from typing import Any
 
 from ledger_core.units import MS_PER_S, US_PER_S
 from parking_agent import TollSettings
@@ -23,11 +22,9 @@ from tangleway.runtime.journal.note_kinds import NoteKind
 from vehicle_agent.simulated.roads.road_map import ServiceSeconds
 from vehicle_agent.simulated.roads.tolls import DECIDES_S
 
-_SAVED_TIMES: Any = int | list[int]
-"""Its value; releases without booths have saved a single time. [µs since 1970]"""
-
-FREE_NOTE = NoteKind("queue ends", _SAVED_TIMES)
-"""The journal key of the times by which the booths will have served the cars that have arrived."""
+FREE_NOTE = NoteKind("queue ends", list[int])
+"""The journal key of the times by which the booths will have served the cars that have arrived.
+[µs since 1970]"""
 
 
 class QueuedGateSettings(TollSettings, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -55,15 +52,14 @@ class QueuedGateSeller(TollGateSeller):
             self._queue = VariedGateQueue(self._times, settings.booths)
         elif settings.service_s:
             self._queue = GateQueue(settings.service_s, settings.booths)
-        self._free_us: JournalNotes[int | list[int]] | None = None
+        self._free_us: JournalNotes[list[int]] | None = None
         self._saved_free_s: list[float] = []
         self._prices.queue_wait_s = self.queue_wait_s
 
     async def load_queue(self, runtime: Runtime) -> None:
         """Continue behind the cars that were waiting when the gate stopped."""
         self._free_us = JournalNotes(runtime.journal, FREE_NOTE)
-        if self._queue is not None and (free_us := await self._free_us.get()):
-            times_us = free_us if isinstance(free_us, list) else [free_us]
+        if self._queue is not None and (times_us := await self._free_us.get()):
             now_s = self._clock.story_s()
             self._queue.free_s.extend(now_s + self._ahead_s(each) for each in times_us)
 

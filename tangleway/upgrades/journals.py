@@ -5,7 +5,7 @@
 |      2 | A dialogue's `snapshot` may lack the chunks of its bill.                          |
 |      3 | It may be an archive. Releases up to 0.12.0 have changed notes without a number.  |
 |      4 | All notes have today's names and fields.                                          |
-|      5 | A kiosk's sales are in tables.                                                    |
+|      5 | A kiosk's sales are in tables. A gate's queue and a car's spending have one form. |
 """
 
 import sqlite3
@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from tangleway.upgrades import agents, debts, kiosk_money, kiosk_sales, kiosk_tables
+from tangleway.upgrades import agents, debts, kiosk_money, kiosk_sales, kiosk_tables, single_notes
 from tangleway.upgrades.stored_notes import StoredNotes
 
 
@@ -47,7 +47,10 @@ _STEPS = {
         ),
         tables=(kiosk_money.order_bank_refunds,),
     ),
-    5: _Step(notes=(), tables=(kiosk_tables.move_sales,)),
+    5: _Step(
+        notes=(single_notes.list_queue_ends, single_notes.delete_spent_sums),
+        tables=(kiosk_tables.move_sales,),
+    ),
 }
 """The step to each format. Formats 2 and 3 need none, because they have only allowed more."""
 

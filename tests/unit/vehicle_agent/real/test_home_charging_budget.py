@@ -13,6 +13,7 @@ from tangleway.negotiation import Reading
 from tangleway.runtime import Entry, MemoryJournal
 from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.bought import bought
+from tests.support.old_journals import convert
 from tests.support.town.town import LEDGER
 from vehicle_agent import VehicleSettings
 from vehicle_agent.drivers import CarDataOptions
@@ -65,7 +66,9 @@ async def left_at(
             changed_at_us=at_us + settled_late_us,
         )
         await journal.save(entry)
-    await journal.note(BUDGET_NOTE, note)
+    if note is not None:
+        await journal.note(BUDGET_NOTE, note)
+        await convert(journal)
     settings = VehicleSettings(
         name="anna", network="town", key_file="unused", ledger=LEDGER, wish=CHARGE_REQUEST
     )
