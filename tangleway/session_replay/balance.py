@@ -5,9 +5,9 @@ from dataclasses import dataclass
 
 import msgspec
 
-from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
+from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, W_PER_KW, WH_PER_KWH
 from tangleway.basics.quantity_text import kw_text
-from tangleway.session_replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite, WayOutcome
+from tangleway.session_replay.playing import QUARTERS_A_DAY, WayOutcome
 from tangleway.session_replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
 from tangleway.table_readers import PastSessions, is_same_currency
 
@@ -77,7 +77,7 @@ def balance_of(played: PlayedPast, strategy: str) -> Balance:
     return Balance(
         outcome.paid if knows_payments(played) else 0.0,
         outcome.cost,
-        played.peak_price * sum(month_peaks_kw(played.site, outcome).values()),
+        played.peak_price * sum(month_peaks_kw(played, strategy).values()),
     )
 
 
@@ -87,19 +87,25 @@ def gain_of(played: PlayedPast, strategy: str) -> float:
 
 
 def best_strategy(played: PlayedPast) -> str:
-    """Return the most profitable strategy that never exceeds the site's grid connection."""
-    within_limit = [strategy for strategy, outcome in played.outcomes.items() if not outcome.over_s]
-    return max(
-        within_limit or played.outcomes, key=lambda strategy: balance_of(played, strategy).remains
-    )
+    """Return the most profitable strategy in which the cars never overload the connection."""
+    least_s = min(outcome.over_s for outcome in played.outcomes.values())  # The others' own.
+    within_limit = [name for name, it in played.outcomes.items() if it.over_s < least_s + 1]
+    return max(within_limit, key=lambda strategy: balance_of(played, strategy).remains)
 
 
-def month_peaks_kw(site: PastSite, outcome: WayOutcome) -> dict[str, float]:
-    """Return the mean power in the highest quarter hour of each month. [kW]"""
+def month_peaks_kw(played: PlayedPast, strategy: str) -> dict[str, float]:
+    """Return the connection's mean load in the highest quarter hour of each month. [kW]"""
     return {
-        month: max(outcome.quarters_wh[first:last]) * S_PER_HOUR / QUARTER_S / W_PER_KW
-        for month, (first, last) in site.months.items()
+        month: max(0, *played.loads_w[strategy][first:last]) / W_PER_KW
+        for month, (first, last) in played.site.months.items()
     }
+
+
+def overload_text(outcome: WayOutcome) -> str:
+    """Return how long a strategy exceeds the limit; a short time is not rounded to nothing."""
+    if 0 < outcome.over_s < S_PER_HOUR:
+        return f"{math.ceil(outcome.over_s / S_PER_MINUTE)} min"
+    return f"{outcome.over_s / S_PER_HOUR:,.0f} h"
 
 
 def verdict(played: PlayedPast) -> str:
@@ -165,26 +171,26 @@ def peaks_verdict(played: PlayedPast) -> str:
     if played.peak_price or strategy == AT_ONCE or played.site.past.account().warning():
         return ""
 
-    peaks_kw, past_kw = (
-        month_peaks_kw(played.site, played.outcomes[name]) for name in (strategy, AT_ONCE)
-    )
+    peaks_kw, past_kw = (month_peaks_kw(played, name) for name in (strategy, AT_ONCE))
     more_kw = sum(peaks_kw.values()) - sum(past_kw.values())
     higher = sum(peaks_kw[month] > past_kw[month] + 0.05 for month in peaks_kw)
     if abs(more_kw) < 1:
         return ""
 
-    change = "rise" if more_kw > 0 else "fall"
-    summary = (
-        f"The highest quarter hours of all months {change} by"
-        f" {kw_text(abs(more_kw) * W_PER_KW)} kW in total; they"
-        f" are higher in {higher} of {len(peaks_kw)} months."
-    )
+    change = f"{'rises' if more_kw > 0 else 'falls'} by"
+    mean_kw = kw_text(abs(more_kw) / len(peaks_kw) * W_PER_KW)
+    summary = f"The highest quarter hour {change} {mean_kw} kW."
+    if len(peaks_kw) > 1:
+        summary = (
+            f"A month's highest quarter hour {change} {mean_kw} kW on average; it is higher in"
+            f" {higher} of {len(peaks_kw)} months."
+        )
 
     gain = gain_of(played, strategy)
     if more_kw > 0 and gain > 0:
         return (
             f"{summary} The gain is lost if your grid operator charges more than"
-            f" {gain / more_kw:,.2f} {played.prices.currency} for each kW of these peaks"
-            " (--peak-price)."
+            f" {gain / more_kw:,.2f} {played.prices.currency} for each kW of a month's"
+            " peak (--peak-price)."
         )
     return summary

@@ -3,7 +3,7 @@
 from textwrap import wrap
 from typing import Any
 
-from ledger_core.units import S_PER_HOUR, WH_PER_KWH
+from ledger_core.units import WH_PER_KWH
 from tangleway.basics.quantity_text import kw_text
 from tangleway.basics.text_table import table_lines
 from tangleway.session_replay.balance import (
@@ -12,12 +12,13 @@ from tangleway.session_replay.balance import (
     gain_of,
     knows_payments,
     overload_remark,
+    overload_text,
     peaks_verdict,
     verdict,
 )
 from tangleway.session_replay.checks import NO_CHARGING_TIMES
 from tangleway.session_replay.estimates import may_be_too_low
-from tangleway.session_replay.playing import QUARTER_S, WayOutcome
+from tangleway.session_replay.playing import WayOutcome
 from tangleway.session_replay.ways import PlayedPast
 
 SCHEMA = "tangleway.replay/1"
@@ -64,13 +65,17 @@ def _may_be_too_low(played: PlayedPast) -> bool:
     return played.site.has_estimated_powers and may_be_too_low(played.site.sessions)
 
 
+def counted(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
 def rows_sentence(played: PlayedPast) -> str:
     """Return how many rows and how much energy were read and left out."""
     account = played.site.past.account()
     left_out_kwh = sum(account.energies_wh.values()) / WH_PER_KWH
     return (
-        f"Read {account.rows_read:,} rows with {account.read_wh / WH_PER_KWH:,.0f} kWh, and left"
-        f" out {account.rows.total():,} with {left_out_kwh:,.0f} kWh."
+        f"Read {counted(account.rows_read, 'row')} with {account.read_wh / WH_PER_KWH:,.0f} kWh,"
+        f" and left out {account.rows.total():,} with {left_out_kwh:,.0f} kWh."
     )
 
 
@@ -100,7 +105,7 @@ def summary_document(played: PlayedPast) -> dict[str, Any]:
             {
                 "way": strategy,
                 "highest_w": outcome.highest_w,
-                "highest_quarter_w": round(max(outcome.quarters_wh) * S_PER_HOUR / QUARTER_S),
+                "highest_quarter_w": round(max(played.loads_w[strategy])),
                 "above_limit_s": round(outcome.over_s),
                 "delivered_wh": round(outcome.delivered_wh),
                 "missed_wh": round(outcome.missed_wh),
@@ -118,7 +123,7 @@ def summary_document(played: PlayedPast) -> dict[str, Any]:
 def _strategy_cells(outcome: WayOutcome) -> tuple[str, ...]:
     return (
         f"{kw_text(outcome.highest_w)} kW",
-        f"{outcome.over_s / S_PER_HOUR:,.0f} h",
+        overload_text(outcome),
         f"{missed_percent(outcome):.2f} %",
         f"{outcome.cost:,.0f}",
     )

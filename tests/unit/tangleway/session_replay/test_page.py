@@ -35,7 +35,7 @@ def test_mean_load_of_equal_days_is_the_load_of_each(days: int) -> None:
 
 def test_captions_name_the_peaks_of_a_workplace_and_no_night() -> None:
     week, day = re.findall("<figcaption>(.*?)</figcaption>", replay_page(workplace(1)))
-    assert "load is 132 kW, on 4 Oct at 08:00" in week
+    assert "hour has 132 kW, on 4 Oct at 08:00" in week
     assert "132 kW at 12:00" in day
     assert "night" not in day
 
