@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from ledger_core.units import US_PER_S
+from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S
 from scenarios.reporting.axes import Axis, clock_axis, linear_axis
 from scenarios.reporting.charts import Chart
 from scenarios.reporting.picture import Picture
@@ -32,6 +32,14 @@ class Figure:
 def seconds(picture: Picture, at_us: float) -> float:
     """Return a time's position on the time axes. [s]"""
     return (at_us - picture.from_us) / US_PER_S
+
+
+def clock_text(picture: Picture, at_us: float) -> str:
+    """Return the simulated time of day, after its day's number unless that is the first day."""
+    story_s = round((at_us - picture.story_us) / US_PER_S * picture.speed)
+    days, minutes = divmod(max(0, story_s) // S_PER_MINUTE, S_PER_DAY // S_PER_MINUTE)
+    hours, minutes = divmod(minutes, S_PER_HOUR // S_PER_MINUTE)
+    return f"{f'day {days + 1}, ' if days else ''}{hours:02}:{minutes:02}"
 
 
 def time_axis(picture: Picture, *, ticks: int = 5) -> Axis:

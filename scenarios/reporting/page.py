@@ -1,5 +1,7 @@
 """Writes the report as one HTML file that works offline and loads nothing else."""
 
+from collections.abc import Iterable
+
 from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import WH_PER_KWH
 from scenarios.checks.result import earnings
@@ -9,12 +11,13 @@ from scenarios.reporting.charts import shape
 from scenarios.reporting.figures import Figure
 from scenarios.reporting.lanes import faults_figure, serving_figure
 from scenarios.reporting.picture import Picture
-from scenarios.reporting.planning import answers, load_figures
+from scenarios.reporting.planning import answers, site_figures, town_figures
 from scenarios.reporting.playback import SCRIPT_DIGEST, STAGE_STYLE, playback
 from scenarios.reporting.plots import feeder_figures, figures
 from scenarios.reporting.style import STYLE
 from scenarios.reporting.summary import earnings_table, privacy, sentences
 from scenarios.reporting.tables import failed_sessions, findings_table, sessions_table, sign
+from scenarios.reporting.town_totals import tiles_html, town_tiles
 from scenarios.reporting.words import safe
 from tangleway.basics.add_ons import load_add_on
 from tangleway.basics.command_name import command_name
@@ -52,15 +55,22 @@ def _top(picture: Picture) -> str:
     """Return the title and the stage; warnings, failed checks and answers come between them."""
     heading = f"<h1>{safe(picture.title)}</h1><p>{safe(picture.about)}</p>"
     has_map = bool(picture.city.places or picture.city.shops)
-    study = answers(picture) + change_list(picture)
-    if loads := "".join(map(_figure_html, load_figures(picture))):
-        study += f'<div class="plots">{loads}</div>'
+    study = town_tiles(picture) + answers(picture) + change_list(picture)
+    study += _plots(town_figures(picture))
+    study = study and f"<h2>The whole town</h2>{study}"
     if has_map and picture.ok and not study and not picture.warnings:
         return playback(picture, heading + _checks_sign(picture))
 
     results = study + _verdict(picture) if picture.ok else _verdict(picture) + study
     stage = playback(picture, "<h2>What happened</h2>") if has_map else ""
-    return f"<header>{heading}{_warnings(picture)}{results}</header>{stage}"
+    sites = _plots(site_figures(picture))
+    sites = sites and f"<h2>The charging sites</h2>{sites}"
+    return f"<header>{heading}{_warnings(picture)}{results}</header>{stage}{sites}"
+
+
+def _plots(charts: Iterable[Figure]) -> str:
+    content = "".join(map(_figure_html, charts))
+    return content and f'<div class="plots">{content}</div>'
 
 
 def _summary(picture: Picture) -> str:
@@ -151,14 +161,10 @@ def _key_numbers(picture: Picture) -> str:
         ("paid", f"{earnings(rows).total() / TOKEN:,.2f}", currency_in_use().unit),
         ("energy", f"{energy_wh / WH_PER_KWH:,.1f}", "kWh"),
         ("on the ledger", f"{len(picture.records_us):,}", "transactions"),
-        ("struck", f"{faulted:,}", "times"),
-        ("alarms", f"{alarms:,}", "about others"),
+        ("faults", f"{faulted:,}", ""),
+        ("alarms", f"{alarms:,}", ""),
     )
-    cells = (
-        f"<div><dt>{name}</dt><dd>{value} <small>{unit}</small></dd></div>"
-        for name, value, unit in tiles
-    )
-    return f'<dl class="tiles">{"".join(cells)}</dl>'
+    return tiles_html(tiles)
 
 
 def _details(picture: Picture) -> str:
@@ -173,7 +179,7 @@ def _details(picture: Picture) -> str:
         '<p class="quiet">All time axes show simulated time.'
         " Point at a mark to see its meaning.</p>"
     )
-    parts.append(f'<div class="plots">{"".join(map(_figure_html, figures(picture)))}</div>')
+    parts.append(_plots(figures(picture)))
 
     parts.append(privacy(picture))
     parts.append(f"<h2>Checks</h2>{findings_table(picture)}")

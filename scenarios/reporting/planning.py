@@ -1,7 +1,7 @@
 """What a planner asks of a simulation first: load against limit, waits, and missing energy."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from statistics import mean
 
 from ledger_core import TOKEN, currency_in_use
@@ -14,6 +14,7 @@ from scenarios.reporting.charts import Chart
 from scenarios.reporting.figures import Figure, seconds, time_axis
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.rows import Row, missing_energies, price_in, step_rows
+from scenarios.reporting.town_totals import town_load_figure
 from scenarios.reporting.words import safe
 from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.headless import count
@@ -43,16 +44,31 @@ def answers(picture: Picture) -> str:
     return "".join(f"<p><b>{name}:</b> {text}</p>" for name, text in lines.items() if text)
 
 
-def load_figures(picture: Picture) -> Iterator[Figure]:
-    """Yield a chart of load, limit and prices for a shared limit and the busiest sites."""
+def town_figures(picture: Picture) -> Iterator[Figure]:
+    """Yield the load of all sites together, and that under a shared limit."""
+    sites = _busiest_sites(picture)
+    if sites[1:]:
+        yield town_load_figure(picture)
+    charts = {SHARING_SITES: shared} if (shared := _shared_loads(picture)) else {}
+    yield from _load_figures(picture, charts)
+    if len(sites) == 1:
+        yield from _load_figures(picture, {sites[0]: picture.loads[sites[0]]})
+
+
+def site_figures(picture: Picture) -> Iterator[Figure]:
+    """Yield a chart for each of the busiest sites, if the town has several."""
+    if len(sites := _busiest_sites(picture)) > 1:
+        yield from _load_figures(picture, {name: picture.loads[name] for name in sites[:SITES_MAX]})
+
+
+def _load_figures(picture: Picture, charts: Mapping[str, list[QuarterLoad]]) -> Iterator[Figure]:
+    """Yield a chart of load, limit and prices for each name."""
     midnight_s = seconds(picture, picture.story_us)
     last_s = seconds(picture, picture.until_us)
 
     def x(quarter: int) -> float:
         return min(last_s, max(0.0, midnight_s + quarter * QUARTER_S / picture.speed))
 
-    charts = {SHARING_SITES: shared} if (shared := _shared_loads(picture)) else {}
-    charts |= {name: picture.loads[name] for name in _busiest_sites(picture)[:SITES_MAX]}
     for name, loads in charts.items():
         shown = [each for each in loads if x(each.quarter) < x(each.quarter + 1)] or loads
         lines = {

@@ -8,7 +8,7 @@ from ledger_core import currency_in_use
 from ledger_core.units import S_PER_HOUR, US_PER_MS, W_PER_KW
 from scenarios.reporting.axes import linear_axis, log_axis
 from scenarios.reporting.figures import Figure, chart_over_time, seconds
-from scenarios.reporting.picture import Picture, SessionPicture
+from scenarios.reporting.picture import Picture
 from scenarios.reporting.words import tokens
 from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.headless import count
@@ -177,7 +177,6 @@ def exposure(picture: Picture) -> Figure | None:
     chart.rule(100, "one slice")
     for session, share in zip(known, shares, strict=True):
         look = session.row.service
-        chart.line(_unpaid_over_time(picture, session), look=f"{look} faint")
         text = (
             f"{session.row.buyer} with {session.row.seller}: at most {tokens(session.open_max)}"
             f" of a slice of {tokens(session.slice_amount)}"
@@ -190,8 +189,7 @@ def exposure(picture: Picture) -> Figure | None:
     return Figure(
         "Delivered but not paid [% of one slice]",
         f"Each mark shows the highest unpaid amount of one of {count(len(known), 'session')}, at"
-        f" the session's end. The highest is {max(shares):.0f} % of a slice; {text}. Thin lines"
-        " show the unpaid amount over time.",
+        f" the session's end. The highest is {max(shares):.0f} % of a slice; {text}.",
         chart.svg(),
         tuple(
             (service, about.noun)
@@ -292,29 +290,6 @@ def _chart_points(picture: Picture, sums: list[tuple[int, float]]) -> list[tuple
     """Convert values over time to a chart's points, which start and end at zero."""
     placed = [(seconds(picture, at_us), value) for at_us, value in sums]
     return [(placed[0][0], 0.0), *placed] if placed else []
-
-
-def _unpaid_over_time(picture: Picture, session: SessionPicture) -> list[tuple[float, float]]:
-    """Return a session's unpaid delivery over time; each voucher reduces it. [% of a slice]"""
-    # Each event has a time, whether it is a reading or a voucher, and the total billed or vouched.
-    events: list[tuple[int, bool, float]] = []
-    billed = 0
-    for piece in session.pieces:
-        events.append((piece.from_us, True, billed))
-        billed += piece.cost
-        events.append((piece.until_us, True, billed))
-    events += [(point.at_us, False, point.value) for point in session.vouched]
-    delivered = 0.0
-    vouched = 0.0
-    places = []
-    for at_us, is_meter, value in sorted(events, key=lambda event: event[0]):
-        if is_meter:
-            delivered = value
-        else:
-            vouched = max(vouched, value)
-        share = 100 * max(0.0, delivered - vouched) / session.slice_amount
-        places.append((seconds(picture, at_us), share))
-    return places
 
 
 def _median(values: list[float]) -> float:

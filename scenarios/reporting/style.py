@@ -63,7 +63,7 @@ background:var(--card);font-size:18px}
 figure{margin:0;padding:16px 16px 12px;background:var(--card);border-radius:6px;min-width:0}
 figure h3{font-size:16px;margin:0 0 8px}
 figure.full{margin-bottom:20px}
-header figure{max-width:640px}
+header figure{max-width:640px}header .tiles{margin:0 0 20px}header h2{margin-top:20px}
 .full .room,.wide{overflow-x:auto}
 .full .room svg{min-width:760px}
 figcaption{font-size:14px;line-height:1.45;margin-top:6px;max-width:80ch}
@@ -85,7 +85,7 @@ svg .bad,.fault,.death,.alarm,.lie{color:var(--bad)}
 .line.all{stroke:none}
 .legend{display:flex;flex-wrap:wrap;gap:4px 18px;font-size:13px;margin:0 0 4px;padding:0;
 list-style:none}
-.legend svg,.dot-key svg{display:inline-block;width:12px;height:12px;margin-right:6px;
+.legend svg{display:inline-block;width:12px;height:12px;margin-right:6px;
 vertical-align:-1px}
 table{border-collapse:collapse;font-size:14px;min-width:100%}
 th{text-align:left;color:var(--quiet);font-weight:500}

@@ -97,15 +97,16 @@ def earnings_table(picture: Picture) -> str:
         f'<td class="number">{_card_fees(sold[name], amount):,.2f}</td></tr>'
         for name, amount in earned.most_common()
     )
+    fees = sum(_card_fees(sold[name], amount) for name, amount in earned.items())
     sums = (
         f'<tr class="sum"><td>all</td><td class="number">{sold.total():,}</td>'
         f'<td class="number">{earned.total() / TOKEN:,.2f}</td><td class="number">0.00</td>'
-        f'<td class="number">{_card_fees(sold.total(), earned.total()):,.2f}</td></tr>'
+        f'<td class="number">{fees:,.2f}</td></tr>'
     )
     currency = currency_in_use()
     supposed = "" if currency else "a token were a euro, and "
     return (
-        '<h2>Who earned what</h2><div class="wide"><table><tr><th>seller</th>'
+        '<h2>Who earned what</h2><div class="wide" tabindex="0"><table><tr><th>seller</th>'
         f'<th class="number">sales</th><th class="number">{currency.unit}</th>'
         '<th class="number">fee</th>'
         f'<th class="number">fee by card *</th></tr>{lines}{sums}</table></div><p class="quiet">*'
@@ -116,5 +117,5 @@ def earnings_table(picture: Picture) -> str:
 
 
 def _card_fees(sales: int, amount: int) -> float:
-    """Return the cost of card payments for an amount. [tokens]"""
-    return amount / TOKEN * CARD_PERCENT / 100 + sales * CARD_FIXED
+    """Return the cost of card payments for an amount, in whole cents. [tokens]"""
+    return round(amount / TOKEN * CARD_PERCENT / 100 + sales * CARD_FIXED, 2)

@@ -4,9 +4,10 @@ from collections.abc import Iterable, Sequence
 
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
-from scenarios.reporting.figures import seconds
+from scenarios.reporting.figures import clock_text
 from scenarios.reporting.picture import Picture, SessionPicture, TranscriptLine
 from scenarios.reporting.words import safe, tokens
+from tangleway.basics.quantity_text import compact_duration
 from tangleway.dashboard.headless import count, quantity
 from tangleway.negotiation import Role
 
@@ -19,7 +20,6 @@ OPEN_MAX = 3
 HUNDRED = 100
 
 SESSION_HEAD = (
-    ("", ""),
     ("buyer", ""),
     ("seller", ""),
     ("service", ""),
@@ -46,13 +46,19 @@ def findings_table(picture: Picture) -> str:
     rows = (
         (
             sign(finding.ok, "holds", "broken"),
-            f"<code>{safe(finding.name)}</code>",
+            f'<span title="{safe(finding.name)}">{safe(_check_words(finding.name))}</span>',
             safe(finding.detail),
         )
         for finding in ordered
     )
-    head = (("", ""), ("invariant", ""), ("what was found", ""))
+    head = (("result", ""), ("check", ""), ("what was found", ""))
     return f'<div class="checks">{_table(head, rows)}</div>'
+
+
+def _check_words(name: str) -> str:
+    """Return a check's name as words; those with `must` are the scenario's own expectations."""
+    words = name.replace("_", " ")
+    return f"expected: {words.removeprefix('must ')}" if words.startswith("must ") else words
 
 
 def sessions_table(picture: Picture) -> str:
@@ -62,11 +68,11 @@ def sessions_table(picture: Picture) -> str:
     for session in ordered:
         rows.append(cells := _session_cells(picture, session))
         if sold_wh := session.row.sold_wh:  # The car's sale, at the same time as its charge.
-            key, car, site, _, began, took, *_ = cells
+            car, site, _, began, took, *_ = cells
             sold = quantity(sold_wh, "Wh")
             earned = tokens(session.row.earned)
             ended = sign(True, "settled", "")
-            rows.append((key, site, car, "energy", began, took, sold, earned, earned, "", ended))
+            rows.append((site, car, "energy", began, took, sold, earned, earned, "", ended))
     return _table(SESSION_HEAD, rows)
 
 
@@ -87,7 +93,7 @@ def transcript_table(session: SessionPicture) -> str:
     """Return the messages of a session, one in each row."""
     row = session.row
     names = {"buyer": row.buyer, "seller": row.seller}
-    head = (("", "number"), ("from", ""), ("message", ""), ("content", ""), ("journals", ""))
+    head = (("no.", "number"), ("from", ""), ("message", ""), ("content", ""), ("journals", ""))
     spoke = {line.sender for line in session.transcript}
     is_known_twice = any(line.sent and line.heard for line in session.transcript)
     # If no message is in two journals although both sides spoke, then one journal is missing: that
@@ -130,12 +136,11 @@ def _session_cells(picture: Picture, session: SessionPicture) -> tuple[str, ...]
         else ""
     )
     return (
-        f'<span class="dot-key {safe(row.service)}"></span>',
         safe(row.buyer),
         safe(row.seller),
         safe(row.service),
-        f"{seconds(picture, session.opened_us):,.1f} s",
-        f"{(session.closed_us - session.opened_us) / US_PER_S:,.1f} s",
+        clock_text(picture, session.opened_us),
+        compact_duration((session.closed_us - session.opened_us) / US_PER_S * picture.speed),
         safe(quantity(row.delivered.quantity, row.delivered.unit)),
         tokens(row.billed),
         tokens(row.paid),
@@ -147,10 +152,9 @@ def _session_cells(picture: Picture, session: SessionPicture) -> tuple[str, ...]
 def _failed_session_details(picture: Picture, session: SessionPicture, *, is_open: bool) -> str:
     """Return the details of a failed session as HTML."""
     row = session.row
-    began_s = seconds(picture, session.opened_us)
     head = (
         f"{sign(False, '', row.state)} {safe(row.buyer)} with {safe(row.seller)}, {row.service},"
-        f" began at {began_s:.1f} s"
+        f" began at {clock_text(picture, session.opened_us)}"
     )
     delivered = quantity(row.delivered.quantity, row.delivered.unit)
     sums = (
@@ -180,4 +184,4 @@ def _table(head: Sequence[tuple[str, str]], rows: Iterable[Sequence[str]]) -> st
         for cells in rows
     )
     table = f"<table><thead><tr>{top}</tr></thead><tbody>{lines}</tbody></table>"
-    return f'<div class="wide">{table}</div>'
+    return f'<div class="wide" tabindex="0">{table}</div>'

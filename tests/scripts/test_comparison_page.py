@@ -8,16 +8,10 @@ import pytest
 import tangleway as tw
 from tests.integration.kiosk.phone_browser import needs_browser
 from tests.support.compared_towns import river_town
+from tests.support.processes.accessibility import violations_of
 from tests.support.processes.browser import browser
-from tests.support.processes.foreign_station import foreign_package
 
 MARKUP = '<script>alert("&")</script>'
-
-VIOLATIONS = """(async () => {
-  for (const each of document.querySelectorAll("details")) each.open = true;
-  const { violations } = await axe.run({ resultTypes: ["violations"] });
-  return violations.map((each) => `${each.id}: ${each.nodes[0].html}`);
-})()"""
 
 
 @pytest.fixture(scope="module")
@@ -65,13 +59,8 @@ def test_sweeps_page_leads_with_its_figures_by_parameter(pages):
 
 @needs_browser
 async def test_pages_pass_axe_and_fit_a_phone_in_light_and_dark(pages, tmp_path):
-    _, package = foreign_package("axe-core")
     async with browser(tmp_path) as page:
         for file in pages:
             await page.open(file.as_uri(), width=390, height=800)
-            await page.run((package / "axe.min.js").read_text())
-            for scheme in ("light", "dark"):
-                feature = {"name": "prefers-color-scheme", "value": scheme}
-                await page.ask("Emulation.setEmulatedMedia", features=[feature])
-                assert await page.run(VIOLATIONS) == []
-                assert await page.run("document.documentElement.scrollWidth") <= 390
+            assert await violations_of(page) == []
+            assert await page.run("document.documentElement.scrollWidth") <= 390

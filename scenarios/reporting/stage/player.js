@@ -25,7 +25,17 @@ class Player {
       byId("speed").append(new Option(`${speed}×`, speed, false, speed === usual));
     }
     byId("seek").max = run.ends;
-    byId("seek").oninput = (event) => { this.now = Number(event.target.value); redraw(); };
+    byId("seek").oninput = (event) => {
+      this.now = Number(event.target.value);
+      this.nameButton();
+      redraw();
+    };
+    addEventListener("keydown", (event) => {
+      const hasOwnUse = event.target.closest("button, select, summary, a");
+      if (event.key !== " " || !this.isSeen || hasOwnUse) return;
+      event.preventDefault(); // It would scroll.
+      this.play(!this.isPlaying);
+    });
     byId("play").onclick = () => this.play(!this.isPlaying);
     byId("more").onclick = () => scrollBy(0, stage.getBoundingClientRect().bottom);
     new IntersectionObserver((changes) => {
@@ -39,9 +49,13 @@ class Player {
   play(isOn) {
     if (isOn && this.now >= run.ends) this.now = 0;
     this.isPlaying = isOn;
-    byId("play").textContent = isOn ? "Pause" : this.now >= run.ends ? "Again" : "Play";
+    this.nameButton();
     cancelAnimationFrame(this.frame);
     if (isOn) this.awaitFrame(performance.now());
+  }
+
+  nameButton() {
+    byId("play").textContent = this.isPlaying ? "Pause" : this.now >= run.ends ? "Again" : "Play";
   }
 
   awaitFrame(beforeMs) {

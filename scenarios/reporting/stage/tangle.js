@@ -3,15 +3,21 @@
 const ENTRY_GAP = 82; // the least distance between two entries, in pixels
 const LANE_MARGIN = 42; // the space for two lines of text outside a lane
 const LABEL_LETTERS = 24, LABEL_WIDTH = 2 * ENTRY_GAP - 10;
+const LANES_HEIGHT = 116, ZOOM_OF_LABELS_MAX = 1.6; // A higher frame enlarges the picture, for a room.
+
+// The wallets are funded before the run. Only the last two of those are shown, as the first parents.
+const OPENING = Math.max(0, latest(run.entries, 0) - 1);
 
 const shortened = (text, letters) =>
   text.length > letters ? text.slice(0, Math.max(1, letters - 1)) + "…" : text;
 
 class GrowingTangle {
   draw(now, followed) {
-    const { width, height } = byId("tangle").getBoundingClientRect();
+    const box = byId("tangle").getBoundingClientRect();
+    const zoom = clamp(box.height / LANES_HEIGHT, 1, ZOOM_OF_LABELS_MAX);
+    const width = box.width / zoom, height = box.height / zoom;
     const room = Math.max(1, Math.floor(width / ENTRY_GAP) - 1), gap = width / (room + 1);
-    const last = latest(run.entries, now), first = Math.max(0, last + 1 - room);
+    const last = latest(run.entries, now), first = Math.max(OPENING, last + 1 - room);
     const shown = Array.from({ length: last + 1 - first }, (_, place) => first + place);
     const ours = (followed?.entries ?? []).filter((index) => index <= last);
     if (ours.at(-1) < first) shown[0] = ours.at(-1); // The followed entry stays in the picture.
@@ -20,6 +26,7 @@ class GrowingTangle {
     const state = JSON.stringify([width, height, shown, ours, shown.map(isConfirmed)]);
     if (state === this.state) return;
     this.state = state;
+    byId("tangle").setAttribute("viewBox", `0 0 ${width} ${height}`);
 
     const lane = (index) => index % 2 ? height - LANE_MARGIN : LANE_MARGIN;
     const spots = new Map(shown.map((index, at) => [index, [gap * (at + 1), lane(first + at)]]));

@@ -3,13 +3,14 @@
 const FEW = 8; // More cars have no names, and more sellers leave each other's marks free.
 const ZOOM_MAX = 64;
 const STRETCH_MAX = 4; // how far a small town may be distorted to fill its frame
+const CAR_SHAPE = "M-11 4v-4l3-1l3-5h9l4 5l3 1v4h-2a3 3 0 0 1-6 0h-6a3 3 0 0 1-6 0z";
 
 // Where a label may be, in this order: sideways in half widths, and downwards in lines.
 const AROUND = [[0, -1], [0, 1], [1, -1], [-1, -1], [1, 1], [-1, 1], [0, -2], [0, 2]];
 const SIDES = {
   shop: [...AROUND, [1, 0], [-1, 0]].map((side) => side.map((steps) => steps * 1.15)),
   place: [[1, 1.3], [-1, 1.3], [1, -1.3], [-1, -1.3]],
-  car: [[0, 0], [1, 0], [-1, 0], ...AROUND, [1, 2], [-1, 2], [1, -2], [-1, -2]],
+  car: [[1.1, 0], [-1.1, 0], ...AROUND, [1, 2], [-1, 2], [1, -2], [-1, -2]],
 };
 
 class Town {
@@ -37,7 +38,7 @@ class Town {
   withSpot(thing, name) {
     const stem = svg("line", {});
     const mark = thing.kind === "car"
-      ? svg("circle", { r: 6 })
+      ? svg("path", { d: CAR_SHAPE, transform: `scale(${run.cars.length > FEW ? 0.7 : 1.1})` })
       : svg("rect", { x: -6, y: -6, width: 12, height: 12, rx: 2 });
     const spot = byId("spots").appendChild(svg("g", {}, svg("title", {}, name), stem, mark));
     return { ...thing, name, stem, spot };

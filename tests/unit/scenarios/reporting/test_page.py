@@ -96,7 +96,7 @@ def test_page_shows_all_plots_checks_faults_and_failed_sessions() -> None:
         "Waiting times [ms]",
         "Stored to final [ms]",
         "Transactions on the ledger [1/s]",
-        "supply_conserved",
+        "supply conserved",
         "Sessions that went wrong",
         "no voucher came",
         "sent, not received",

@@ -13,6 +13,7 @@ from scenarios.reporting import page_of
 from scenarios.reporting.city import PlayedCity
 from scenarios.reporting.timeline import StageTimeline
 from scenarios.simulation import simulate
+from tests.support.processes.accessibility import violations_of
 from tests.support.processes.browser import PROGRAM, browser
 
 pytestmark = pytest.mark.heavy
@@ -75,6 +76,16 @@ def test_report_shows_warnings_then_load_results_then_the_playback(picture):
     assert page.index("a &lt;b&gt; is too low") < page.index("Load:") < page.index('id="stage"')
 
 
+def test_page_leads_with_the_town_and_then_its_sites(picture):
+    loads = {
+        "mill": [QuarterLoad(30, 2_000, 44_000), QuarterLoad(31, 3_000, 44_000)],
+        "port": [QuarterLoad(30, 4_000, 44_000)],
+    }
+    page = page_of(msgspec.structs.replace(picture, loads=loads))
+    words = ("24 <small>kW, 07:30", "Load of all charging sites", 'id="stage"', "limit of mill")
+    assert sorted(words, key=page.index) == list(words)
+
+
 def test_load_chart_shows_the_price_only_if_it_changes(picture):
     assert "Its price" not in page_of(picture)
     loads = [QuarterLoad(30, 0, 44_000, 500_000), QuarterLoad(31, 3_000, 44_000, 100_000)]
@@ -106,6 +117,11 @@ async def test_playback_plays_pauses_and_seeks_in_a_browser(picture, tmp_path):
         await page.run(f"{FIND}.value = {FIND}.max; {FIND}.dispatchEvent(new Event('input'))")
         assert float(await page.run(text("paid"))) == pytest.approx(paid(picture), abs=0.01)
         assert await page.run(text("done")) == str(len(picture.sessions))
+        assert await page.run(text("play")) == "Again"
+        await page.run(f"{FIND}.value = 1; {FIND}.dispatchEvent(new Event('input'))")
+        assert await page.run(text("play")) == "Play"
+        await page.ask("Input.dispatchKeyEvent", type="keyDown", key=" ", text=" ")
+        assert await page.run(f"[{text('play')}, scrollY]") == ["Pause", 0]
         assert page.trouble == []
 
 
@@ -132,6 +148,16 @@ async def test_playback_fits_the_window_without_overlapping_labels(picture, tmp_
         whole_m = await page.run(seen_m)
         assert await page.run(f"byId('zoom-in').click(); {seen_m}") == pytest.approx(whole_m / 2)
         assert page.trouble == []
+
+
+@pytest.mark.skipif(PROGRAM is None, reason="chromium is not installed")
+async def test_page_passes_axe(picture, tmp_path):
+    file = tmp_path / "page.html"
+    file.write_text(page_of(picture), "utf-8")
+    async with browser(tmp_path) as page:
+        await page.open(file.as_uri(), width=390, height=800)
+        await page.run("byId('play').click()")
+        assert await violations_of(page) == []
 
 
 def overlap(one, other):

@@ -8,7 +8,10 @@ from tangleway.session_replay import PastSite, replay, summary_lines, with_tarif
 from tangleway.session_replay.page import replay_page
 from tangleway.session_replay.ways import AT_ONCE, PlayedPast
 from tangleway.table_readers import EnergyPrices, PastSession, PastSessions
-from tests.unit.tangleway.session_replay.evenings import BEGIN_S, DAY_S
+from tests.integration.kiosk.phone_browser import needs_browser
+from tests.support.processes.accessibility import violations_of
+from tests.support.processes.browser import browser
+from tests.unit.tangleway.session_replay.evenings import BEGIN_S, DAY_S, street
 
 HOUR_S = 3_600
 
@@ -61,3 +64,15 @@ def test_table_with_a_peak_price_adds_up() -> None:
         energy, peaks, paid, remains = (int(each.replace(",", "")) for each in row.split()[-4:])
         assert peaks > 0
         assert paid - energy - peaks == remains
+
+
+@pytest.mark.heavy
+@needs_browser
+async def test_page_passes_axe_and_shows_all_of_its_first_table_on_a_phone(tmp_path):
+    past, prices = street(1, cars=8, days=1)
+    file = tmp_path / "replay.html"
+    file.write_text(replay_page(replay(PastSite(past, limit_w=20_000), prices, peak_price=9)))
+    async with browser(tmp_path) as page:
+        await page.open(file.as_uri(), width=390, height=800)
+        assert await violations_of(page) == []
+        assert await page.run("document.querySelector('.strategies').scrollWidth") <= 390

@@ -1,0 +1,78 @@
+"""The figures of a whole simulated town, with which its page begins."""
+
+from collections import Counter
+from collections.abc import Iterable
+
+from ledger_core import TOKEN, currency_in_use
+from ledger_core.units import M_PER_KM, S_PER_HOUR, US_PER_S, W_PER_KW, WH_PER_KWH
+from scenarios.checks.loads import QUARTER_S
+from scenarios.checks.result import earnings
+from scenarios.reporting.axes import linear_axis
+from scenarios.reporting.figures import Figure, chart_over_time, clock_text, seconds
+from scenarios.reporting.picture import Picture
+from tangleway.basics.quantity_text import kw_text
+from tangleway.negotiation import Service
+
+
+def town_tiles(picture: Picture) -> str:
+    """Return the totals of a simulation that are not 0, as HTML."""
+    if not picture.steps:
+        return ""
+    rows = [session.row for session in picture.sessions]
+    energy_wh = sum(piece.energy_wh for each in picture.sessions for piece in each.pieces)
+    peak_w, peak_time = _peak(picture)
+    paid = earnings(rows).total() / TOKEN
+    km = sum(step.driven_m for step in picture.steps) / M_PER_KM
+    crossings = sum(row.service == Service.TOLL and row.state == "settled" for row in rows)
+    cars = len({step.vehicle for step in picture.steps})
+    tiles = (
+        (cars, "cars", f"{cars:,}", ""),
+        (energy_wh, "energy", f"{energy_wh / WH_PER_KWH:,.1f}", "kWh"),
+        (peak_w, "highest load", kw_text(peak_w), f"kW, {peak_time}"),
+        (paid, "paid", f"{paid:,.2f}", currency_in_use().unit),
+        (km, "distance", f"{km:,.0f}", "km"),
+        (crossings, "toll crossings", f"{crossings:,}", ""),
+    )
+    return tiles_html((name, text, unit) for value, name, text, unit in tiles if value)
+
+
+def tiles_html(tiles: Iterable[tuple[str, str, str]]) -> str:
+    """Return large numbers, each with its name and unit."""
+    cells = (
+        f"<div><dt>{name}</dt><dd>{value} <small>{unit}</small></dd></div>"
+        for name, value, unit in tiles
+    )
+    return f'<dl class="tiles">{"".join(cells)}</dl>'
+
+
+def town_load_figure(picture: Picture) -> Figure:
+    """Return the chart of the load of all charging sites together."""
+    loads_w = _loads_w(picture)
+    last_s = seconds(picture, picture.until_us)
+    places = [
+        (min(last_s, max(0.0, seconds(picture, _quarter_us(picture, at)))), loads_w[at] / W_PER_KW)
+        for at in range(min(loads_w), max(loads_w) + 2)
+    ]
+    powers_kw = [1.05 * kw for _, kw in places]
+    chart = chart_over_time("Load", picture, linear_axis(max(powers_kw), low=min(powers_kw)))
+    chart.steps(places, look="capacity", filled=True)
+    peak_w, peak_time = _peak(picture)
+    caption = f"Means of quarter hours, by the meters: at most {kw_text(peak_w)} kW ({peak_time})."
+    return Figure("Load of all charging sites [kW]", caption, chart.svg())
+
+
+def _loads_w(picture: Picture) -> Counter[int]:
+    loads_w = Counter[int]()
+    for load in (each for loads in picture.loads.values() for each in loads):
+        loads_w[load.quarter] += (load.energy_wh - load.fed_wh) * S_PER_HOUR // QUARTER_S
+    return loads_w
+
+
+def _peak(picture: Picture) -> tuple[int, str]:
+    """Return the highest load of a quarter hour, and the time at which that begins. [W]"""
+    quarter, load_w = max(sorted(_loads_w(picture).items()), key=lambda it: it[1], default=(0, 0))
+    return max(0, load_w), clock_text(picture, _quarter_us(picture, quarter))
+
+
+def _quarter_us(picture: Picture, quarter: int) -> float:
+    return picture.story_us + quarter * QUARTER_S * US_PER_S / picture.speed
