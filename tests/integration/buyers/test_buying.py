@@ -130,6 +130,7 @@ async def test_repeating_an_order_after_a_crash_buys_only_the_remaining_energy(m
         offer = await anna.ask_for(visit)
         assert not offer.has_unknown_car
         result = await (await anna.buy(offer, visit=visit)).result()
+        await anna.forget()
         assert await anna.interrupted_visit() is None
     assert result.energy_wh == pytest.approx(500, abs=60)
     assert result.paid == pytest.approx(result.energy_wh * ENERGY_PRICE // 1_000, abs=2)
