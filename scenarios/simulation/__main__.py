@@ -6,7 +6,8 @@ Reads random seeds from standard input, one in each line.
 import argparse
 from pathlib import Path
 
-from scenarios.simulation.seeds import end_with, serve
+from scenarios.simulation.orphans import end_with
+from scenarios.simulation.seeds import serve
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()

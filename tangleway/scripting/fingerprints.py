@@ -27,6 +27,9 @@ _PLAIN_TYPES = frozenset({type(None), bool, float, complex, str})
 
 _ADDRESS = re.compile(r" at 0x\w+")
 
+NAMED_FUNCTIONS: set[str] = set()
+"""The names that scenarios have given as `module:name`; a sweep checks what these functions use."""
+
 
 class Fingerprint(NamedTuple):
     """The hash of a value, and what was noticed while computing it."""

@@ -12,6 +12,7 @@ from tangleway.basics.script_limits import refusing_excess
 from tangleway.basics.visible_text import visible
 from tangleway.pricing import Seller
 from tangleway.scripting.calling import warn_caller
+from tangleway.scripting.fingerprints import NAMED_FUNCTIONS
 from tangleway.scripting.seeding import adopt_file_seed, default_seed
 from tangleway.settings.computed import plain_values
 from vehicle_agent import BuyingPolicy
@@ -20,9 +21,6 @@ OWN_CODE_KEYS = frozenset(
     {"control", "hook", "itinerary", "negotiate", "policy", "seller", "service_s", "sharing"}
 )
 """The keys at which a scenario's file names a function, and its table may hold one."""
-
-NAMED_FUNCTIONS: set[str] = set()
-"""The names that scenarios have given as `module:name`; a sweep checks what these functions use."""
 
 
 class CheckedScenario(NamedTuple):

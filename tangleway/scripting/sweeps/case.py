@@ -9,16 +9,17 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from importlib import import_module
+from types import ModuleType
 from typing import Any, NamedTuple
 
 from ledger_core import InputError
+from tangleway.basics.paused_collection import paused_collection
 from tangleway.basics.progress_bars import hidden_progress
-from tangleway.scripting.comparisons.settings_texts import settings_texts
 from tangleway.scripting.comparisons.summary import RunSummary
 from tangleway.scripting.copying import Copy, copy_of, load_all
 from tangleway.scripting.frames import FrameLayout, Row
 from tangleway.scripting.seeding import FileSeed, kept_generators, seeded_case
-from tangleway.scripting.simulating import read_scenario
 from tangleway.scripting.sweeps.collecting import collect_rows
 from tangleway.scripting.sweeps.module_state import (
     ModuleReport,
@@ -26,7 +27,6 @@ from tangleway.scripting.sweeps.module_state import (
     Variable,
     replaced_variables,
 )
-from tangleway.scripting.town import Town, simulate
 from tangleway.scripting.turns import own_turn
 
 GARBAGE_BYTES_MAX = 16_000_000
@@ -223,6 +223,12 @@ def _packed_result(case: PackedCase, pickles: list[bytes], *, is_worker: bool) -
         return packed(failure).data
 
 
+def playing() -> ModuleType:
+    """Return the module that simulates. A script that leaves that to its workers never loads it."""
+    with kept_generators(), warnings.catch_warnings(action="ignore"), paused_collection():
+        return import_module("tangleway.scripting.sweeps.playing")
+
+
 def _outcome(study: Study, arguments: dict[str, Any]) -> CaseResult:
     seed = arguments["seed"] if study.takes_seed else arguments.pop("seed")
     with seeded_case(seed, study.file_seeds) as seeded, replaced_variables(study.shared):
@@ -231,13 +237,8 @@ def _outcome(study: Study, arguments: dict[str, Any]) -> CaseResult:
             raise InputError("the function returned None: return the scenario")
         settings: dict[str, str] = {}
         if isinstance(run, str | os.PathLike | Mapping):
-            given = run
-            run = simulate(run, seed=seed)
-            if study.is_mapped:
-                settings = settings_texts(
-                    given if isinstance(given, Mapping) else read_scenario(given)
-                )
-        elif isinstance(run, Town):
+            run, settings = playing().play(run, seed=seed, with_settings=study.is_mapped)
+        elif hasattr(run, "finish") and isinstance(run, playing().Town):
             with run as town:
                 run = town.finish()
         summary = _summary_of(run, study, settings)

@@ -10,8 +10,7 @@ from contextlib import contextmanager
 from types import FunctionType, ModuleType
 from typing import NamedTuple
 
-from tangleway.scripting.fingerprints import Fingerprint, fingerprint, own_modules
-from tangleway.scripting.scenario_tables import NAMED_FUNCTIONS
+from tangleway.scripting.fingerprints import NAMED_FUNCTIONS, Fingerprint, fingerprint, own_modules
 
 Variable = tuple[str, str]
 """The names of a module and of one of its variables."""

@@ -25,8 +25,7 @@ from tangleway.scripting.calling import interruptible
 from tangleway.scripting.copying import copied_ids
 from tangleway.scripting.fingerprints import fingerprint
 from tangleway.scripting.seeding import file_seeds
-from tangleway.scripting.simulating import read_scenario
-from tangleway.scripting.sweeps.case import CaseResult, Study, packed
+from tangleway.scripting.sweeps.case import CaseResult, Study, packed, playing
 from tangleway.scripting.sweeps.grid import Grid
 from tangleway.scripting.sweeps.module_state import module_warnings, shared_variables
 from tangleway.scripting.sweeps.results import SweepRows
@@ -120,7 +119,7 @@ def _study(scenario: object, names: list[str], rows: object) -> Study:
                 "the first argument must be a function that takes the parameters and returns a"
                 " scenario"
             )
-        table = scenario if isinstance(scenario, Mapping) else read_scenario(scenario)
+        table = scenario if isinstance(scenario, Mapping) else playing().read_scenario(scenario)
         return Study(lambda: table, takes_seed=False, rows=rows)
 
     signature = inspect.signature(scenario)
