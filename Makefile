@@ -170,6 +170,7 @@ rates: $(SETUP)  ## measure how often ordinary days, nights, sites and studies w
 	-$(BIN)/python -m tests.ordinary.sites $(SEED) 200
 	-$(BIN)/python -m tests.ordinary.restores $(SEED) 60
 	-$(BIN)/python -m tests.ordinary.studies $(SEED) 500
+	-$(BIN)/python -m tests.ordinary.districts $(SEED) 100
 	-$(BIN)/python -m tests.ordinary.tariffs $(SEED) 1000
 	-$(BIN)/python -m tests.ordinary.tariffs $(SEED) 30 --visits
 	-$(BIN)/python -m tests.ordinary.buildings $(SEED) 200

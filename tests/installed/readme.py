@@ -43,7 +43,8 @@ def run(command):
         command, shell=True, capture_output=True, text=True, timeout=TIMEOUT_S, check=False
     )
     sys.stderr.write(f"{time.monotonic() - began_s:5.1f} s  {command}\n")
-    if done.returncode or re.search(r"Traceback|Warning:", done.stderr):
+    # In some examples, cars lose an auction or lack power on purpose.
+    if done.returncode or re.search(r"Traceback|Warning:(?! not all cars kept)", done.stderr):
         sys.exit(f"{done.stdout}{done.stderr}\nfailed with exit code {done.returncode}: {command}")
     return done.stdout
 
