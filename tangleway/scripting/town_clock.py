@@ -3,6 +3,7 @@
 import datetime as dt
 import math
 from functools import lru_cache
+from typing import Any
 
 from ledger_core import InputError
 from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE
@@ -26,10 +27,10 @@ def duration_s(duration: object, *, example: str = '"15 min"') -> float:
     """
     if isinstance(duration, dt.timedelta):
         return duration_s(duration.total_seconds())
-    value = duration if isinstance(duration, str) else plain_values(duration, rounds=False)
+    value: Any = duration if isinstance(duration, str) else plain_values(duration, rounds=False)
     if isinstance(value, str):
         value = _seconds_in(value)
-    if type(value) not in (int, float) or not 0 <= value <= math.inf:
+    if value is None or type(value) not in (int, float) or not 0 <= value <= math.inf:
         raise InputError(
             f"{duration!r} is no time: write one such as {example}, or seconds from 0 on"
         )

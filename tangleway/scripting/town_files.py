@@ -163,7 +163,7 @@ def _take_large_lists(table: Table) -> Table:
     """Remove a large map from a table, and the largest lists of one that is too large."""
     map_keys = [key for key in ("place", "road") if key in table]
     is_large = sum(len(table[key]) for key in map_keys) > MAP_ROWS_MAX
-    lists = {key: table.pop(key) for key in map_keys if is_large}
+    lists: Table = {key: table.pop(key) for key in map_keys if is_large}
     sizes = {key: len(msgspec.json.encode(it)) for key, it in table.items() if isinstance(it, list)}
     while sum(sizes.values()) > LISTS_BYTES_MAX:
         largest = max(sizes, key=sizes.__getitem__)
