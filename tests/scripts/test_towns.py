@@ -45,6 +45,7 @@ def stepped_result(scenario, dice, record):
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.parametrize("name", list(simulated_scenarios({"one_charge", "earning", "no_show"})))
+@pytest.mark.timeout(900)  # `street` takes two minutes of processor time.
 def test_random_steps_with_reading_and_recording_give_the_plain_result(name, tmp_path):
     stepped = stepped_result(name, random.Random(name), tmp_path / "day.rec")
 
