@@ -6,10 +6,10 @@
 A line names a field by its path, so that classes and modules can be renamed freely.
 """
 
+import argparse
 import enum
 import importlib
 import re
-import sys
 from pathlib import Path
 from pkgutil import resolve_name
 
@@ -148,4 +148,6 @@ def _columns(table):
 
 
 if __name__ == "__main__":
-    Path(*sys.argv[1:2] or [LIST]).write_text("\n".join(stored_fields()) + "\n", "utf-8")
+    parser = argparse.ArgumentParser(description="List all stored fields and columns.")
+    parser.add_argument("file", nargs="?", type=Path, default=LIST)
+    parser.parse_args().file.write_text("\n".join(stored_fields()) + "\n", "utf-8")
