@@ -86,7 +86,7 @@ def _plots(figures: Iterable[str]) -> str:
 
 
 def _figure(
-    title: str, content: str, caption: str = "", key: Iterable[tuple[str, str]] = ()
+    title: str, content: str, caption: str = "", *, key: Iterable[tuple[str, str]] = ()
 ) -> str:
     items = "".join(f'<li><i class="{look}"></i>{safe(name)}</li>' for look, name in key)
     legend = f'<ul class="key">{items}</ul>' if items else ""
@@ -139,7 +139,7 @@ def _load_figure(paired: PairedRuns, cases: Sequence[str]) -> str:
     caption = "All sites together, by quarter hours."
     if len(paired.seeds) > 1:
         caption += " Each curve is the mean of the seeds, so single runs have higher peaks."
-    return _figure("Load [kW]", chart.svg(), caption, zip(LOOKS, cases, strict=False))
+    return _figure("Load [kW]", chart.svg(), caption, key=zip(LOOKS, cases, strict=False))
 
 
 def _bills_figure(paired: PairedRuns, cases: Sequence[str]) -> str:
@@ -172,7 +172,7 @@ def _bills_figure(paired: PairedRuns, cases: Sequence[str]) -> str:
 def _road_figures(paired: PairedRuns, cases: list[str]) -> Iterator[str]:
     key = (("more", "more cars"), ("fewer", "fewer cars (dotted)"))
     for case, svg, caption in road_changes.road_figures(paired, cases):
-        yield _figure(f"{case}, against {paired.base}", svg, caption, key)
+        yield _figure(f"{case}, against {paired.base}", svg, caption, key=key)
 
 
 def _settings_table(paired: PairedRuns, cases: Sequence[str]) -> str:

@@ -35,7 +35,8 @@ def road_figures(paired: PairedRuns, cases: list[str]) -> Iterator[tuple[str, st
         assert traffic is not None, "some road has changed"
         ground = ""
         if traffic.all_roads not in drawn:  # Later maps refer to the same path.
-            number = drawn[traffic.all_roads] = len(drawn)
+            number = len(drawn)
+            drawn[traffic.all_roads] = number
             ground = f'<defs><path id="streets-{number}" d="{traffic.all_roads}"/></defs>'
         ground += f'<use href="#streets-{drawn[traffic.all_roads]}"/>'
 

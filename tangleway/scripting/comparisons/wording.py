@@ -153,16 +153,16 @@ def _demand_cautions(paired: PairedRuns) -> Iterator[str]:
             )
         steps = {each.kind: each.difference or 0 for each in paired.differences[case]}
         if abs(missing_kwh := steps.get(MISSING_ENERGY, 0)) > DEMAND_SHARE * base_kwh:
-            yield _unserved_text(paired, case, missing_kwh, "kWh more are missing")
+            yield _unserved_text(paired, case, missing_kwh, words="kWh more are missing")
         elif gave_up := steps.get(GAVE_UP, 0):
-            yield _unserved_text(paired, case, gave_up, "more cars gave up")
+            yield _unserved_text(paired, case, gave_up, words="more cars gave up")
 
 
 def _cars_text(cars: float) -> str:
     return "one car" if cars == 1 else f"{number_text(cars)} cars"
 
 
-def _unserved_text(paired: PairedRuns, case: str, difference: float, words: str) -> str:
+def _unserved_text(paired: PairedRuns, case: str, difference: float, *, words: str) -> str:
     worse, better = (case, paired.base) if difference > 0 else (paired.base, case)
     return (
         f"the cases served different demand: in {worse!r}, {number_text(abs(difference))} {words}"
