@@ -4,6 +4,7 @@ The disk is a tmpfs that only the test's own process can see, so this module run
 """
 
 import asyncio
+import os
 import shutil
 import signal
 import subprocess
@@ -69,6 +70,9 @@ async def fill_and_prune(disk: Path) -> None:
             assert shutil.disk_usage(disk).free > shutil.disk_usage(disk).total // 8
             assert (await client.submit(site.pay(ANN, BEN, sequence=sequence)))[0].is_accepted
 
+            # Payments are limited on a full disk, so they would take long to use up the log's room.
+            write_ahead = disk / "data" / "log.sqlite-wal"
+            os.truncate(write_ahead, write_ahead.stat().st_size)
             paying = asyncio.create_task(pay_forever(site, client, disk, first=sequence + 1))
             assert await asyncio.to_thread(site.process.wait) == 3
             paying.cancel()
