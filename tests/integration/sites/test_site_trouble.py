@@ -32,7 +32,7 @@ free_mb = pathlib.Path(__file__).with_name("free_mb")
 def disk_usage(folder, real=shutil.disk_usage):
     if "tangleway.node" in sys.orig_argv:
         return real(folder)
-    return types.SimpleNamespace(free=free_mb.stat().st_size * 10**6)
+    return types.SimpleNamespace(free=free_mb.stat().st_size * 10**6, used=0)
 
 shutil.disk_usage = disk_usage
 clock.LONG_GAP_US = 1
