@@ -177,7 +177,10 @@ class Bargaining:
                     continue
                 if later is not WAITS:
                     return later
-                wait.is_certain |= current.answers.has_no_room
+                if current.answers.offered:
+                    wait.is_certain |= current.answers.has_no_room
+                else:  # A seller that was not asked yet may have room.
+                    self._sellers.count_failures(current.failed_sellers(None))
 
             answers = current.answers
             if accepted is not None:
