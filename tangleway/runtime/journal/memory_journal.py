@@ -196,10 +196,13 @@ class MemoryJournal:
         old = others[kept_max:] + paid[PURCHASES_KEPT:]
         return self._delete([entry for entry in old if entry.dialogue not in spared])
 
-    async def forget_sales(self, *, kept_years: int, spared: Collection[str] = ()) -> int:
+    async def forget_sales(
+        self, *, kept_years: int, confirmed_us: int, spared: Collection[str] = ()
+    ) -> int:
         """Delete the oldest sales, and record that they are missing."""
         sales = self._ended_sales()
-        before_us = kept_since_us(sales[-1].changed_at_us, kept_years) if sales else 0
+        latest_us = min(sales[-1].changed_at_us, confirmed_us) if sales else 0
+        before_us = kept_since_us(latest_us, kept_years)
         old = [
             sale for sale in sales if sale.changed_at_us < before_us and sale.dialogue not in spared
         ]

@@ -452,9 +452,11 @@ class SqlJournal:
             await self._transact(functools.partial(delete_dialogues, dialogues=batch))
         return len(deleted)
 
-    async def forget_sales(self, *, kept_years: int, spared: Collection[str] = ()) -> int:
+    async def forget_sales(
+        self, *, kept_years: int, confirmed_us: int, spared: Collection[str] = ()
+    ) -> int:
         """Delete the oldest sales, and record that the journal no longer contains them."""
-        old = await self._transact(lambda file: old_sales(file, kept_years))
+        old = await self._transact(lambda file: old_sales(file, kept_years, until_us=confirmed_us))
         deleted = [(dialogue, ended_us) for dialogue, ended_us in old if dialogue not in spared]
         for batch in _batches(deleted):
             await self._transact(functools.partial(delete_sales, sales=batch))

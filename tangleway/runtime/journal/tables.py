@@ -445,18 +445,19 @@ def old_dialogues(connection: Connection, kept_max: int) -> list[str]:
     return [each for old in (others, purchases) for each in connection.execute(old).scalars()]
 
 
-def old_sales(connection: Connection, kept_years: int) -> list[tuple[str, int]]:
+def old_sales(connection: Connection, kept_years: int, *, until_us: int) -> list[tuple[str, int]]:
     """Return the ids of the sales that must be deleted, and when they ended; the oldest first.
 
     Args:
         connection: The journal's database connection.
         kept_years: Complete calendar years to keep, in addition to the year of the latest sale.
+        until_us: A later sale counts as one at this time. [µs since 1970]
     """
     table = table_of(DialogueRow)
     ended_us = table.c.changed_at_us
     sold = select(table.c.dialogue, ended_us).where(table.c.ended, text(IS_SOLD))
     latest = connection.execute(sold.order_by(ended_us.desc()).limit(1)).first()
-    before_us = kept_since_us(latest.changed_at_us, kept_years) if latest else 0
+    before_us = kept_since_us(min(latest.changed_at_us, until_us), kept_years) if latest else 0
     old = sold.where(ended_us < before_us).order_by(ended_us, table.c.dialogue)
     return [(row.dialogue, row.changed_at_us) for row in connection.execute(old)]
 

@@ -95,7 +95,7 @@ async def test_pruned_session_is_exported_from_its_receipt_or_reported_as_missin
     years_later_us = session.changed_at_us + 3 * 366 * 86_400 * 1_000_000
     later = {"dialogue": "ff" * 16, "service": "toll", "changed_at_us": years_later_us}
     await journal.save(msgspec.structs.replace(session, **later))
-    assert await journal.forget_sales(kept_years=2) == 1
+    assert await journal.forget_sales(kept_years=2, confirmed_us=2**62) == 1
     await journal.close()
     facts, [reported] = exported(tmp_path, capsys)
     assert (facts["from_receipts"], facts["missing"]) == (1, 0)

@@ -8,6 +8,7 @@ import sqlite3
 import sys
 from collections.abc import AsyncIterator
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -434,13 +435,23 @@ async def test_sales_older_than_the_retention_years_are_deleted_and_counted(
     for year, number in years.items():
         at_us = moment_us(year, 12)
         await journal.save(entry(number, ended=True, opened_at_us=at_us, changed_at_us=at_us))
-    assert await journal.forget_sales(kept_years=11) == 0
-    assert await journal.forget_sales(kept_years=10) == 1
-    assert await journal.forget_sales(kept_years=9, spared={f"{3:032x}"}) == 1
-    assert await journal.forget_sales(kept_years=1, spared={f"{3:032x}"}) == 0
+    forget = partial(journal.forget_sales, confirmed_us=moment_us(2040, 1))
+    assert await forget(kept_years=11) == 0
+    assert await forget(kept_years=10) == 1
+    assert await forget(kept_years=9, spared={f"{3:032x}"}) == 1
+    assert await forget(kept_years=1, spared={f"{3:032x}"}) == 0
     assert [each.dialogue for each in await journal.sessions()] == [f"{3:032x}", f"{4:032x}"]
     noted = (await journal.notes("forgotten/"))[FORGOTTEN_NOTE]
     assert msgspec.json.decode(noted) == {"count": 2, "until_us": moment_us(2016, 12)}
+
+
+async def test_sale_that_ended_under_a_wrong_clock_deletes_no_others(journal: Journal) -> None:
+    for number, year in enumerate((2015, 2026, 2106), 1):
+        at_us = moment_us(year, 12)
+        await journal.save(entry(number, ended=True, opened_at_us=at_us, changed_at_us=at_us))
+    assert await journal.forget_sales(kept_years=10, confirmed_us=0) == 0
+    assert await journal.forget_sales(kept_years=10, confirmed_us=moment_us(2027, 1)) == 1
+    assert [each.dialogue for each in await journal.sessions()] == [f"{2:032x}", f"{3:032x}"]
 
 
 async def test_sessions_are_found_by_id_prefix(journal: Journal) -> None:
@@ -462,7 +473,7 @@ async def test_queries_use_indexes_instead_of_table_scans(path: Path) -> None:
     await journal.sales(5)
     await journal.debtors_sales()
     await journal.forget(kept_max=3)
-    await journal.forget_sales(kept_years=3)
+    await journal.forget_sales(kept_years=3, confirmed_us=0)
     await journal.sessions_beginning("1")
     assert len(asked) == 9
     for statement, values in tuple(asked):

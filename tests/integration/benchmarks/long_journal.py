@@ -97,7 +97,7 @@ async def measured(file: Path) -> list[Result]:
         await journal.session(entry.dialogue)
         await journal.notes(f"signed/{entry.dialogue}")
         await journal.forget(kept_max=10_000)
-        await journal.forget_sales(kept_years=10)
+        await journal.forget_sales(kept_years=10, confirmed_us=2**62)
         selling.append((time.process_time() - began_s) * 1e3)
         await journal.close()
     return [
