@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 from docs.pictures import (
     draw_car_park,
     draw_charts,
+    draw_comparison,
     draw_dashboard,
     draw_demo,
     draw_site,
@@ -24,6 +25,7 @@ PARTS = {
     "day": draw_site_day,
     "parking": draw_car_park,
     "charts": draw_charts,
+    "comparison": draw_comparison,
 }
 
 for name in sys.argv[1:] or PARTS:
