@@ -10,8 +10,8 @@ from scenarios.checks.result import earnings
 from scenarios.reporting.axes import linear_axis
 from scenarios.reporting.figures import Figure, chart_over_time, clock_text, seconds
 from scenarios.reporting.picture import Picture
+from scenarios.reporting.traffic import crossings
 from tangleway.basics.quantity_text import kw_text
-from tangleway.negotiation import Service
 
 
 def town_tiles(picture: Picture) -> str:
@@ -23,7 +23,7 @@ def town_tiles(picture: Picture) -> str:
     peak_w, peak_time = _peak(picture)
     paid = earnings(rows).total() / TOKEN
     km = sum(step.driven_m for step in picture.steps) / M_PER_KM
-    crossings = sum(row.service == Service.TOLL and row.state == "settled" for row in rows)
+    passed = crossings(picture).total()
     cars = len({step.vehicle for step in picture.steps})
     tiles = (
         (cars, "cars", f"{cars:,}", ""),
@@ -31,7 +31,7 @@ def town_tiles(picture: Picture) -> str:
         (peak_w, "highest load", kw_text(peak_w), f"kW, {peak_time}"),
         (paid, "paid", f"{paid:,.2f}", currency_in_use().unit),
         (km, "distance", f"{km:,.0f}", "km"),
-        (crossings, "toll crossings", f"{crossings:,}", ""),
+        (passed, "crossings of gates", f"{passed:,}", ""),
     )
     return tiles_html((name, text, unit) for value, name, text, unit in tiles if value)
 

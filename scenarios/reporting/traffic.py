@@ -66,6 +66,17 @@ def road_traffic(picture: Picture) -> list[RoadTraffic]:
     return roads
 
 
+def crossings(picture: Picture) -> Counter[tuple[str, str]]:
+    """Return how often each vehicle has passed each gate. A free crossing is no sale."""
+    return Counter(
+        (step.vehicle, gate)
+        for step in picture.steps
+        if step.ended_s is not None
+        for drive in step.drives
+        for gate in drive.passed_gates()
+    )
+
+
 def _uses(picture: Picture) -> Iterator[RoadUse]:
     ended = (step for step in picture.steps if step.ended_s is not None)
     return (use for step in ended for drive in step.drives for use in drive.road_uses())

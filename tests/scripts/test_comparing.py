@@ -44,7 +44,7 @@ def test_equal_cases_differ_by_exactly_zero():
 @pytest.mark.filterwarnings("ignore:.*gave up", "ignore:.*short")
 def test_each_figure_has_the_value_that_is_calculated_by_hand():
     """See `river_town`. Its 6 km take six minutes, and 11 kWh take an hour."""
-    result = compare({"today": river_town(), "toll": river_town(toll="2.50")}, seeds=1)
+    result = compare({"today": river_town(), "free": river_town(toll="0.00")}, seeds=1)
 
     assert means(result, "today") == pytest.approx(
         {
@@ -61,6 +61,7 @@ def test_each_figure_has_the_value_that_is_calculated_by_hand():
             "cars that gave up": 1,
             "revenue": 10.80,
             "revenue (bridge)": 2.00,
+            "crossings (bridge)": 2,
             "revenue (mill)": 8.80,
             "energy (commuter)": 22,
             "missing energy (commuter)": 0,
@@ -78,8 +79,9 @@ def test_each_figure_has_the_value_that_is_calculated_by_hand():
         },
         rel=0.04,
     )
-    assert row_of(result, "toll", "bills")["difference"] == pytest.approx(2 * 1.50)
-    assert row_of(result, "toll", "bills")["low"] is None
+    assert row_of(result, "free", "bills")["difference"] == pytest.approx(-2)
+    assert row_of(result, "free", "crossings")["mean"] == 2
+    assert row_of(result, "free", "bills")["low"] is None
     assert "One seed cannot tell" in str(result)
 
 

@@ -102,8 +102,8 @@ class Comparison:
         rows = [
             [
                 visible(wording.heading_of(each.kind)),
-                wording.value_text(each.kind, each.base),
-                wording.value_text(each.kind, each.mean),
+                wording.mean_text(each.kind, each.base_values),
+                wording.mean_text(each.kind, each.values),
                 wording.difference_text(each),
                 wording.interval_text(each),
                 wording.MAY_BE_CHANCE if each.may_be_chance else "",

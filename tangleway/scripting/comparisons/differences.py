@@ -13,6 +13,8 @@ from tangleway.scripting.frames import Row
 DIGITS = 9
 """Beyond this many decimals, two sums differ only by the order of their terms."""
 
+HALF_A_CENT = 0.005
+
 
 @dataclass(frozen=True, kw_only=True)
 class FigureDifference:
@@ -22,8 +24,8 @@ class FigureDifference:
     kind: FigureKind
     values: tuple[float, ...]
     """One for each seed in which the figure exists in this case and in the first one."""
-    base: float | None
-    """The first case's mean for the same seeds; None if that case lacks the figure."""
+    base_values: tuple[float, ...]
+    """The first case's values for the same seeds; empty if that case lacks the figure."""
     difference: float | None
     interval: tuple[float, float] | None
     """None if one seed cannot tell."""
@@ -33,9 +35,15 @@ class FigureDifference:
         return fmean(self.values)
 
     @property
+    def base(self) -> float | None:
+        return fmean(self.base_values) if self.base_values else None
+
+    @property
     def is_same(self) -> bool:
-        """Whether no seed shows a difference."""
-        return self.difference == 0 and self.interval in {None, (0, 0)}
+        """Whether no seed shows a difference; for money, none of half a cent."""
+        most = HALF_A_CENT if self.kind.is_money else 0
+        ends = (self.difference or 0, *(self.interval or ()))
+        return self.difference is not None and all(abs(each) <= most for each in ends)
 
     @property
     def may_be_chance(self) -> bool:
@@ -141,7 +149,7 @@ class PairedRuns:
                     case=case,
                     kind=kind,
                     values=values,
-                    base=fmean(b for _, b in pairs) if pairs else None,
+                    base_values=tuple(b for _, b in pairs),
                     difference=fmean(steps) if pairs else None,
                     interval=self._interval(steps),
                 )

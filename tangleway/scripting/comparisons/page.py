@@ -105,11 +105,11 @@ def _table_figure(paired: PairedRuns, case: str, scope: FigureScope) -> str:
 def _table_row(figure: FigureDifference) -> str:
     kind = figure.kind
     difference = wording.difference_text(figure)
-    is_clear = figure.difference and not figure.may_be_chance
+    is_clear = not (figure.is_same or figure.may_be_chance)
     remarks = [wording.interval_text(figure), wording.MAY_BE_CHANCE if figure.may_be_chance else ""]
     cells = (
-        wording.value_text(kind, figure.base),
-        wording.value_text(kind, figure.mean),
+        wording.mean_text(kind, figure.base_values),
+        wording.mean_text(kind, figure.values),
         (f"<b>{difference}</b>" if is_clear else difference)
         + "".join(f"<small>{each}</small>" for each in remarks if each),
     )

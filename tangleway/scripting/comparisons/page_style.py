@@ -34,6 +34,7 @@ margin:24px 0 16px}
 .answer>i,.bars i,.key i{background:currentColor;print-color-adjust:exact}
 .verdict{font-size:16px}.verdict ul{padding-left:22px}
 .figures th[scope=row]{color:var(--ink);font-weight:400;overflow-wrap:break-word}
+.figures td.number:not(:last-child){white-space:normal}
 .figures th.number{white-space:normal;overflow-wrap:anywhere}
 .figures :is(td,th):last-child{padding-right:0}
 .figures small{display:block;color:var(--quiet);font-size:12px;line-height:1.3}

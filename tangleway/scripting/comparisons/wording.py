@@ -16,6 +16,8 @@ NOTICEABLE_SHARE = 0.005
 DEMAND_SHARE = 0.01
 """The part of the requested energy by which two cases must differ to get a remark."""
 
+TIMES_APART_H = 2
+
 NAMED_MAX = 3
 """How many cases, seeds or warnings a remark names."""
 
@@ -38,7 +40,7 @@ def number_text(value: float, *, sign: str = "", is_money: bool = False) -> str:
     if abs(value) >= WHOLE_FROM or value == round(value):
         return f"{value:{sign},.0f}"
     if round(value, 2) == 0:
-        return f"{value:{sign}.1g}"
+        return f"{value:{sign}.3f}"
     return f"{value:{sign}.{1 if abs(value) >= TENTHS_FROM else 2}f}"
 
 
@@ -53,6 +55,13 @@ def value_text(kind: FigureKind, value: float | None) -> str:
     return f"day {days + 1}, {time}" if days else time
 
 
+def mean_text(kind: FigureKind, values: Sequence[float]) -> str:
+    """Return the mean of some seeds. Of times far apart, it would be one at which nothing was."""
+    if kind.unit == CLOCK and values and max(values) - min(values) > TIMES_APART_H:
+        return f"{value_text(kind, min(values))} to {value_text(kind, max(values))}"
+    return value_text(kind, fmean(values) if values else None)
+
+
 def heading_of(kind: FigureKind) -> str:
     return f"{kind.name} [{kind.unit}]" if kind.unit else kind.name
 
@@ -60,12 +69,14 @@ def heading_of(kind: FigureKind) -> str:
 def difference_text(figure: FigureDifference) -> str:
     if figure.difference is None:
         return "-"
+    if figure.is_same:
+        return "0"
     return number_text(figure.difference, sign="+", is_money=figure.kind.is_money)
 
 
 def interval_text(figure: FigureDifference) -> str:
     """Return a difference's interval; empty if there is none, or if it is a single value."""
-    if figure.interval is None or figure.interval[0] == figure.interval[1]:
+    if figure.is_same or figure.interval is None or figure.interval[0] == figure.interval[1]:
         return ""
     is_money = figure.kind.is_money
     return " to ".join(number_text(each, sign="+", is_money=is_money) for each in figure.interval)
@@ -96,7 +107,7 @@ def _change_text(figure: FigureDifference) -> str:
     kind = figure.kind
     assert figure.difference is not None, "it is news"
     if kind.unit == CLOCK:
-        before, after = (value_text(kind, each) for each in (figure.base, figure.mean))
+        before, after = (mean_text(kind, it) for it in (figure.base_values, figure.values))
         return f"{kind.name} moves from {before} to {after}"
     amount = f"{value_text(kind, abs(figure.difference))} {kind.unit}".rstrip()
     share = f" ({figure.difference / abs(figure.base):+,.0%})" if figure.base else ""
