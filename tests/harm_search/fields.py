@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import cache
 from typing import Any
 
@@ -100,7 +101,8 @@ def _other_values(honest: Any, kind: inspect.Type, name: str) -> Iterator[tuple[
             if honest:
                 yield "twice", honest * 2
         case inspect.StructType() if not isinstance(honest, msgspec.Struct):
-            yield "simplest", simplest(kind)
+            with suppress(*INVALID_MESSAGE):  # Terms, for example, check the sizes of their keys.
+                yield "simplest", simplest(kind)
 
 
 def _other_numbers(honest: int, name: str) -> Iterator[tuple[str, int]]:
