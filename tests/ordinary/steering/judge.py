@@ -51,8 +51,16 @@ class Judge:
                 [row for row in run.tables.get(table, ()) if complete_h(row) < first_h]
                 for run in (self.played.unchanged, self.played.steered, self.played.saved)
             )
+            if table == "ledger":
+                others = [self.without_backdated(rows, len(unchanged)) for rows in others]
             if any(rows != unchanged for rows in others):
                 yield f"{table} differs before {first_h:.3f} h"
+
+    def without_backdated(self, ledger, count):
+        """Leave out later settlements that a restarted node has accepted at its former time."""
+        if not any(call.method == "fail" and call.subject == "node" for _, call in self.calls):
+            return ledger
+        return ledger[:count] + [row for row in ledger[count:] if row["kind"] != "settle"]
 
     def listed(self):
         """`run.changes` has each accepted call, and each added car has taken a step."""
