@@ -18,7 +18,7 @@ from ledger_core import (
     format_money,
 )
 from tangleway.accounting.month_books import REFERENCE_DIGITS
-from tangleway.basics.terminal_lines import say, say_json
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.buying import read_card
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.wallet.finality import NoWait, final_payment
@@ -80,13 +80,14 @@ def cash_out(
         name: PaymentOrder(network, payer.public_key, b"", typed)
         for name, payer in owner.accounts.items()
     }
-    # The balances lack what an earlier command has paid, so its own shares count.
     saved = {name: order.saved() for name, order in orders.items()}
-    shares = {name: int(each["amount"]) for name, each in saved.items() if each is not None}
+    earlier = {name: int(each["amount"]) for name, each in saved.items() if each is not None}
 
     made = []
     with ExitStack() as unreported:
-        for name, share in (shares or _shares(amount, balances)).items():
+        for name, share in account_shares(amount, balances, earlier=earlier).items():
+            if earlier and name not in earlier:
+                remark(f"tangleway: the earlier command had not reached {name}, which pays now")
             payer = owner.accounts[name]
             pay = partial(Teller.pay, payer=payer, payee=treasury, amount=share)
             payment = unreported.enter_context(
@@ -97,7 +98,8 @@ def cash_out(
             made.append({"name": name, "reference": reference, **facts})
             if not json:
                 verb = "sent" if no_wait else "cashed out"
-                say(f"{name} has {verb} {format_money(share)}, with the reference {reference}")
+                paid = format_money(facts["amount"])
+                say(f"{name} has {verb} {paid}, with the reference {reference}")
         if json:
             say_json({"schema": "tangleway.ledger.cash-out/1", "cash_outs": made}, indent=2)
             return
@@ -111,20 +113,34 @@ def cash_out(
         say("there is nothing to cash out")
 
 
-def _shares(typed: str, balances: dict[str, int]) -> dict[str, int]:
-    """Divide an amount among accounts, emptying one after the other. [base units]"""
+def account_shares(
+    typed: str, balances: dict[str, int], *, earlier: dict[str, int]
+) -> dict[str, int]:
+    """Divide an amount among accounts, emptying one after the other. [base units]
+
+    Args:
+        earlier: The payments of an earlier command whose result was not shown. The balances may
+            lack them, and that command may have ended before it reached all accounts.
+    """
     money = currency_in_use()
     available = {name: money.round_down(each) for name, each in balances.items()}
-    total = sum(available.values())
-    wanted = total if typed == "all" else money.parse(typed)
-    if typed != "all" and (not wanted or wanted != money.round(wanted)):
+    if typed == "all":  # An account with an earlier payment pays its share only if that is lost.
+        shares = {name: each or earlier.get(name, 0) for name, each in available.items()}
+        return {name: each for name, each in shares.items() if each}
+
+    total = sum((available | earlier).values())
+    wanted = money.parse(typed)
+    if not wanted or wanted != money.round(wanted):
         raise AmountError(f"no bank can transfer {typed!r}: give an amount like 12.50")
     if wanted > total:
         raise RefusedError(f"only {format_money(total)} can be cashed out: ask for that, or less")
 
     shares = {}
+    wanted -= sum(earlier.values())
     for name, balance in available.items():
-        if share := min(balance, wanted):
+        if name in earlier:
+            shares[name] = earlier[name]
+        elif (share := min(balance, wanted)) > 0:
             shares[name] = share
             wanted -= share
     return shares
