@@ -56,8 +56,9 @@ TAX_REMARKS = frozenset({"net", "netto", "gross", "brutto", "incl", "inkl", "exc
 RUPIAH_FROM = 200
 """Where the place's currency is unknown, higher prices in `Rp` are rupiah, and not Rappen."""
 
-PER_ENERGY = frozenset({"kwh", "mwh", "kw", "mw", "unit"})
-"""What a price may be for. Many leave out the hour, and a British unit is a kilowatt-hour."""
+_PER_ENERGY = re.compile(r"[km]w[ht]?|(kilo|mega)wat\w*|unit")
+"""Matches what a price may be for. Many leave out the hour or write it in their own language, as in
+`kWt` and `kilowattuur`. A British unit is a kilowatt-hour."""
 
 
 class PriceUnit(msgspec.Struct, frozen=True):
@@ -195,7 +196,7 @@ def _check_energy_unit(name: str, texts: Sequence[str]) -> None:
         for money, amount in _FRACTION.findall(text[:NAME_LENGTH_MAX]):
             words = words_of(amount)
             is_price = money_unit((*words_of(money), "per")).currency and words
-            if is_price and words[0] not in PER_ENERGY and not money_unit(words).currency:
+            if is_price and not _PER_ENERGY.fullmatch(words[0]) and not money_unit(words).currency:
                 raise PastFileError(
                     f"column {name!r} has prices for {amount.strip()[:VALUE_LENGTH_MAX]!r}, which"
                     " is not understood: convert them to prices for a kWh or a MWh, and write"

@@ -70,6 +70,18 @@ def test_prices_in_a_unit_that_is_not_understood_are_refused_unless_the_user_nam
 
 
 @pytest.mark.parametrize(
+    ("heading", "value", "per_kwh"),
+    [
+        ("Pris øre/kWt", 45, 0.45),
+        ("Prijs in euro per kilowattuur", 0.45, 0.45),
+        ("Preis Euro/Megawattstunde", 90, 0.09),
+    ],
+)
+def test_prices_for_an_energy_in_another_language_are_read(heading, value, per_kwh):
+    assert prices(heading, value).per_kwh[0] == pytest.approx(per_kwh)
+
+
+@pytest.mark.parametrize(
     ("heading", "price", "per_kwh"),
     [
         ("Pris (øre/kWh)", 45, 0.45),
