@@ -2,6 +2,8 @@
 
 import json
 import random
+import re
+from statistics import fmean
 
 import pytest
 from tomlkit import dumps
@@ -11,8 +13,10 @@ from ledger_core import CheckFailedError, InputError
 from tangleway.scripting.comparisons.differences import PairedRuns
 from tangleway.scripting.comparisons.intervals import t_quantile
 from tangleway.scripting.comparisons.summary import FigureKind, RunSummary
-from tests.support.compared_towns import river_town, two_cars
+from tangleway.scripting.comparisons.wording import findings
+from tests.support.compared_towns import CHARGE, river_town, two_cars
 from tests.support.processes.running_command import run_here
+from tests.support.project import ROOT
 
 
 def compare(cases, **options):
@@ -124,6 +128,35 @@ def test_difference_whose_interval_includes_zero_may_be_chance():
     }
     (line,) = (it for it in str(compare(cases, seeds=3)).splitlines() if it.startswith("energy "))
     assert line.endswith("-3.97 to +5.97  may be chance")
+
+
+@pytest.mark.parametrize(
+    ("more_min", "phrases"), [(0.0005, []), (0.5, ["wait per car up by 0.50 min (+1,250 %)"])]
+)
+def test_wait_that_differs_by_less_than_a_second_is_no_finding(more_min, phrases):
+    kind = FigureKind("wait per car", "min")
+    runs = {
+        case: {1: RunSummary(figures={kind: wait_min}, load_kw={}, demand=(0, 0))}
+        for case, wait_min in (("a", 0.04), ("b", 0.04 + more_min))
+    }
+    assert findings(PairedRuns(runs, [1]), "b") == (phrases, [])
+
+
+def test_guides_day_ahead_prices_keep_each_sites_mean_price(tmp_path, monkeypatch):
+    page = (ROOT / "docs/start/comparing.md").read_text("utf-8")
+    code = re.findall(r"```python\n(.*?)```", page, re.DOTALL)[1]
+    monkeypatch.chdir(tmp_path)
+    assert run_here("example", "scenarios").returncode == 0
+    names = {"tw": tw}
+    exec(code.partition("print(")[0], names)
+    fast = {"name": "hub", "place": "dock-high", "itinerary": [CHARGE | {"seller": "fast-hub"}]}
+
+    run = tw.simulate(names["dynamic"] | {"vehicle": [fast]})
+
+    prices = (tmp_path / "scenarios/day_ahead.csv").read_text("utf-8").splitlines()[1:]
+    market = [float(line.split(",")[1]) / 1_000 for line in prices]
+    assert fmean(market) == pytest.approx(0.08, abs=0.005)
+    assert run.sales[0]["paid"] == pytest.approx(11 * (0.58 - 0.08 + market[6]), abs=0.01)
 
 
 def test_failed_seed_is_left_out_of_all_cases_and_named():

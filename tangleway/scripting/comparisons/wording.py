@@ -1,5 +1,6 @@
 """The numbers and sentences of a comparison, which its table and its page share."""
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from statistics import fmean
 
@@ -12,6 +13,9 @@ MAY_BE_CHANCE = "may be chance"
 
 NOTICEABLE_SHARE = 0.005
 """A smaller part of the first case's figure is no news, however certain it is."""
+
+NOTICEABLE_BY_UNIT = {"min": 1 / S_PER_MINUTE}
+"""A smaller difference is no news either, even beside a figure of 0."""
 
 DEMAND_SHARE = 0.01
 """The part of the requested energy by which two cases must differ to get a remark."""
@@ -32,6 +36,8 @@ def number_text(value: float, *, sign: str = "", is_money: bool = False) -> str:
 
     >>> number_text(1234.5), number_text(12.34), number_text(-0.5), number_text(7, sign="+")
     ('1,234', '12.3', '-0.50', '+7')
+    >>> number_text(0.003), number_text(0.00042)
+    ('0.003', '0.0004')
     """
     if value == 0:
         return "0"
@@ -40,7 +46,7 @@ def number_text(value: float, *, sign: str = "", is_money: bool = False) -> str:
     if abs(value) >= WHOLE_FROM or value == round(value):
         return f"{value:{sign},.0f}"
     if round(value, 2) == 0:
-        return f"{value:{sign}.3f}"
+        return f"{value:{sign}.{max(3, -math.floor(math.log10(abs(value))))}f}"
     return f"{value:{sign}.{1 if abs(value) >= TENTHS_FROM else 2}f}"
 
 
@@ -100,7 +106,8 @@ def findings(paired: PairedRuns, case: str) -> tuple[list[str], list[str]]:
 
 
 def _is_news(figure: FigureDifference) -> bool:
-    return abs(figure.difference or 0) > NOTICEABLE_SHARE * abs(figure.base or 0)
+    least = NOTICEABLE_BY_UNIT.get(figure.kind.unit, 0)
+    return abs(figure.difference or 0) > max(least, NOTICEABLE_SHARE * abs(figure.base or 0))
 
 
 def _change_text(figure: FigureDifference) -> str:
