@@ -13,6 +13,10 @@ from scenarios.reporting.picture import Picture
 from scenarios.reporting.traffic import crossings
 from tangleway.basics.quantity_text import kw_text
 
+PLATEAU_SHARE = 0.999
+"""A load of this share of the highest one counts as reaching it: a full connection stays at its
+limit for hours, and only the meters' rounding differs."""
+
 
 def town_tiles(picture: Picture) -> str:
     """Return the totals of a simulation that are not 0, as HTML."""
@@ -69,9 +73,11 @@ def _loads_w(picture: Picture) -> Counter[int]:
 
 
 def _peak(picture: Picture) -> tuple[int, str]:
-    """Return the highest load of a quarter hour, and the time at which that begins. [W]"""
-    quarter, load_w = max(sorted(_loads_w(picture).items()), key=lambda it: it[1], default=(0, 0))
-    return max(0, load_w), clock_text(picture, _quarter_us(picture, quarter))
+    """Return the highest load of a quarter hour, and the time at which it is first reached. [W]"""
+    loads_w = _loads_w(picture)
+    peak_w = max([0, *loads_w.values()])
+    quarter = min((at for at, each in loads_w.items() if each >= PLATEAU_SHARE * peak_w), default=0)
+    return peak_w, clock_text(picture, _quarter_us(picture, quarter))
 
 
 def _quarter_us(picture: Picture, quarter: int) -> float:

@@ -80,6 +80,14 @@ def test_series_counts_from_midnight_and_may_stop_all_cars(tmp_path):
     assert re.search(r"Shared limit:</b> reached for 2\.(25|5) h, with up to 20 kW", page)
 
 
+def test_page_dates_the_highest_load_by_the_start_of_a_plateau(tmp_path):
+    series = ["9 kW"] * 19 + [9_005] * 5
+    tw.simulate(town(car("a", 14, "18:10"), limit_w=series)).save_page(tmp_path / "run.html")
+
+    page = (tmp_path / "run.html").read_text("utf-8")
+    assert re.search(r"<small>kW, (.*?)</small>", page)[1] == "18:15"
+
+
 def test_power_below_a_least_current_goes_to_another_site():
     outlet = {"power_w_max": "11 kW", "power_w_min": "4.2 kW"}
     sites = [site(name) | {"outlets": [outlet]} for name in "abc"]
