@@ -12,6 +12,7 @@ from charger_agent import DriverFaultedError, DriverSilentError
 from ledger_core import KeyPair, Kind
 from tangleway.negotiation import (
     Accept,
+    CarDetails,
     Cfp,
     Confirm,
     DialogueEnd,
@@ -49,6 +50,7 @@ from tangleway.runtime.sessions.meter_polling import (
 )
 from tangleway.runtime.sessions.sale import READ_FAILURES_MAX
 from tangleway.runtime.sessions.sale_messages import ARRIVALS_MAX, PEERS_MAX, Arrivals, Peers
+from tangleway.runtime.settings import ClockSettings
 from tests.support.dialogues.memories import memory_of
 from tests.support.town.shopper import CHARGE, Shopper, shopper
 from tests.support.town.shops import Shop, charger, gate, open_shop, tariff
@@ -105,6 +107,22 @@ async def test_malformed_frames_and_messages_from_third_parties_are_ignored(town
         await session.withdraw("it was only a test")
 
     assert len(await town.entries("mill")) == 1
+
+
+@pytest.mark.parametrize("is_scenario", [False, True])
+async def test_only_a_seller_in_a_scenario_sends_a_forecast(
+    town: Town, *, is_scenario: bool
+) -> None:
+    settings = charger(clock=ClockSettings(epoch_us=town.clock.now_us() if is_scenario else 0))
+    async with town.playing(), open_shop(town, settings) as shop, shopper(town) as anna:
+        call = Cfp(service=Service.CHARGE, needs=CHARGE, car=CarDetails(wants_forecast=True))
+        envelope = msgspec.structs.replace(unseal(called(town, STRANGER)), body=call)
+        connection = dial(anna, shop)
+        await connection.send(seal(STRANGER, envelope))
+        offer = unseal(await connection.receive()).body
+
+    assert isinstance(offer, Propose)
+    assert (offer.forecast is not msgspec.UNSET) == is_scenario
 
 
 async def test_expired_call_for_offers_is_not_answered(town: Town) -> None:
