@@ -75,9 +75,10 @@ def _loads_w(picture: Picture) -> Counter[int]:
 def _peak(picture: Picture) -> tuple[int, str]:
     """Return the highest load of a quarter hour, and the time at which it is first reached. [W]"""
     loads_w = _loads_w(picture)
-    peak_w = max([0, *loads_w.values()])
-    quarter = min((at for at, each in loads_w.items() if each >= PLATEAU_SHARE * peak_w), default=0)
-    return peak_w, clock_text(picture, _quarter_us(picture, quarter))
+    peak_w = max(loads_w.values(), default=0)
+    least_w = min(peak_w, PLATEAU_SHARE * peak_w)  # It is negative if cars only sell.
+    quarter = min((at for at, each in loads_w.items() if each >= least_w), default=0)
+    return max(0, peak_w), clock_text(picture, _quarter_us(picture, quarter))
 
 
 def _quarter_us(picture: Picture, quarter: int) -> float:
