@@ -17,6 +17,7 @@ NOT_DECLARED = {
     "parent_death",  # one of our own files, which the fork server imports from its folder
     "matplotlib",  # Only `plot` needs it, and says so if it is missing.
     "pandas",  # likewise for `to_pandas`
+    "_typeshed",  # It exists only for type checkers.
 }
 
 

@@ -74,7 +74,7 @@ def compare(
 
 def _checked_cases(cases: object) -> dict[str, object]:
     if not isinstance(cases, Mapping) or len(set(map(str, cases))) <= 1:
-        raise InputError('name two or more cases, as in {"today": town, "peak toll": with_toll}')
+        raise InputError('name two or more cases, as in {"today": town, "toll": "toll.toml"}')
     checked = {}
     for name, case in cases.items():
         try:
