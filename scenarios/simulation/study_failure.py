@@ -21,7 +21,9 @@ from parking_agent.agent import ParkingAgent
 from scenarios.schema.programs import CAR_PARK, CHARGER
 from scenarios.simulation.agent_process import AgentProcess
 from scenarios.simulation.client import NODE
-from tangleway.negotiation import SERVICES
+from tangleway.negotiation import SERVICES, Performative
+from tangleway.runtime.errors import ConnectionClosedError
+from vehicle_agent.simulated.agent import VehicleAgent
 
 FAILURE_MAX_S = S_PER_DAY
 """The longest failure that costs a study's sites no signed payment. [simulated s]"""
@@ -32,8 +34,11 @@ PAID_AT_ONCE = frozenset(each.seller for name, each in SERVICES.items() if not n
 VOUCHER_WAIT_S = 0.05
 """The longest wait for the vouchers that answer the last bills. [real s]"""
 
+START_WAIT_S = 1.0
+"""The longest wait until a restarted site listens. [real s]"""
+
 POLL_INTERVAL_S = 0.001
-"""How often the vouchers are looked for. [real s]"""
+"""How often the vouchers or the restarted site are looked for. [real s]"""
 
 
 def lengthen_holds(sellers: Iterable[AgentProcess], *, speed: float) -> None:
@@ -75,3 +80,33 @@ async def prepare_failure(process: AgentProcess, *, lasts_s: float) -> float:
         process.is_failing = False
     process.journal.write_deferred()
     return loop.time() - began_s
+
+
+async def repeat_stops(site: AgentProcess, cars: Iterable[AgentProcess]) -> None:
+    """Tell a restarted charger at once which cars have stopped their charges meanwhile.
+
+    A simulated outlet has no sensor for its cable, and a car's own next repetition can be minutes
+    of a study away. Until then, the site would charge and bill a car that has left.
+    """
+    stopped = [
+        session
+        for car in cars
+        if isinstance(agent := car.running_agent, VehicleAgent) and agent.sessions is not None
+        for session in agent.sessions.unfinished
+        if session.memory.partner == site.key_pair.public_key
+        and session.memory.said is Performative.STOP
+    ]
+    if site.agent.kind != CHARGER or not stopped:
+        return
+    with suppress(TimeoutError):
+        async with asyncio.timeout(START_WAIT_S):
+            while not _listens(site):  # noqa: ASYNC110 (no event)
+                await asyncio.sleep(POLL_INTERVAL_S)
+    for session in stopped:
+        with suppress(ConnectionClosedError):  # The car's agent may have ended meanwhile.
+            await session.send(session.memory.last_frame)
+
+
+def _listens(site: AgentProcess) -> bool:
+    agent = site.running_agent
+    return isinstance(agent, ChargerAgent) and agent.sessions is not None

@@ -256,17 +256,17 @@ def test_failed_charger_delivers_nothing_and_loses_no_energy(lasts, hours):
     assert steps["car"]["charged_h"] == pytest.approx(10 + hours, abs=0.02)
 
 
-def test_car_that_leaves_a_failed_charger_pays_for_what_it_got():
+@pytest.mark.parametrize("lasts", ["45 min", "2 h", "12 h"])
+def test_car_that_leaves_a_failed_charger_pays_for_what_it_got(lasts):
     step = CHARGE | {"leaves_s": "09:30"}
 
     run, _ = play(
         {"charger": [MILL], "vehicle": [car("car", "08:00", step)]},
-        ("09:00", {"fail": "mill", "for_s": "2 h"}),
+        ("09:00", {"fail": "mill", "for_s": lasts}),
     )
 
     [sale] = run.sales
-    # The restarted site delivers for a minute before it learns that the car has left.
-    assert sale["kwh"] == pytest.approx(11, abs=0.2)
+    assert sale["kwh"] == pytest.approx(11 * (9 - sale["start_h"]), abs=0.01)
     assert sale["paid"] == pytest.approx(0.30 * sale["kwh"])
     assert metered_kwh(run) == pytest.approx(sale["kwh"], abs=0.01)
 
