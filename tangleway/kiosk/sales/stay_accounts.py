@@ -12,7 +12,7 @@ from functools import partial
 
 from sqlalchemy import bindparam, select
 
-from ledger_core import TanglewayError, UnavailableError
+from ledger_core import KeyPair, TanglewayError, UnavailableError
 from tangleway.buying import CardBuyer, PricedOffer, TripAccounts
 from tangleway.kiosk.errors import KioskEmptyError
 from tangleway.kiosk.offers.seller_offers import OFFERS_MAX
@@ -20,6 +20,7 @@ from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.sale_store import IS_ENDED, SaleStatement
 from tangleway.kiosk.sales.sale_tables import PARKINGS, PAYMENTS, SALES
 from tangleway.runtime import LedgerPort, Wallet
+from tangleway.runtime.ledger import prove_key
 from tangleway.runtime.tasks import keep_running
 
 FUND_S = 30.0
@@ -35,8 +36,16 @@ CLEAR_S = 300.0
 """Longest interval between two attempts to take back the money that ended stays have left. [real
 s]"""
 
+RECENT_ACCOUNTS = 8_192
+"""How many of the latest accounts the kiosk's connection to a private ledger can always read: a
+quarter of a keyring. It proves twice as many, so that an account that becomes older is searched
+both ways for a while."""
+
 _KEPT_NUMBERS = SaleStatement(
-    select(PARKINGS.c.account).where(PARKINGS.c.account > 0).distinct().order_by(PARKINGS.c.account)
+    select(PARKINGS.c.account)
+    .where(PARKINGS.c.account >= bindparam("start"), PARKINGS.c.account < bindparam("stop"))
+    .distinct()
+    .order_by(PARKINGS.c.account)
 )
 
 _UNNUMBERED = SaleStatement(
@@ -161,19 +170,28 @@ class StayAccounts:
         return self._accounts.tracked_number(buyer.runtime.wallet.public_key)
 
     async def prove_kept(self, ledger: LedgerPort) -> None:
-        """Let a connection to a private ledger read the accounts of all sales that are kept.
+        """Let a connection to a private ledger read the accounts of the latest kept sales.
 
-        Later accounts are proved when they are used.
+        Later accounts are proved when they are used. `OlderAccounts` searches the earlier ones.
         """
         if id(ledger) not in self._proved:
-            kept = await self._kept_numbers()
-            # A full keyring drops its oldest keys, and running purchases must keep theirs.
-            running = map(self._accounts.tracked_number, self._accounts.wallets)
-            await self._accounts.prove(ledger, [*kept, *running])
+            latest = (await self._accounts.used_numbers())[-2 * RECENT_ACCOUNTS :]
+            await self._accounts.prove(ledger, await self.kept_numbers(latest))
             self._proved.add(id(ledger))
+        # A full keyring drops its oldest keys, and running purchases must keep theirs.
+        for wallet in self._accounts.wallets.values():
+            prove_key(ledger, wallet.key_pair)
 
-    async def _kept_numbers(self) -> Sequence[int]:
-        """Return the numbers of those accounts. Find and save those of converted sales first."""
+    async def older_numbers(self) -> range:
+        """Return the numbers of all accounts before the `RECENT_ACCOUNTS`."""
+        return (await self._accounts.used_numbers())[:-RECENT_ACCOUNTS]
+
+    async def keys_of(self, numbers: Sequence[int]) -> tuple[KeyPair, ...]:
+        """Return the keys of the accounts with these numbers."""
+        return await self._accounts.keys_of(numbers)
+
+    async def kept_numbers(self, among: range) -> Sequence[int]:
+        """Return the numbers whose sales are kept. First find and save those of converted sales."""
         journal = self._buyer.runtime.journal
         used = await self._accounts.used_numbers()
         keys: dict[str, bytes | None] = dict(_UNNUMBERED.read(journal))
@@ -186,8 +204,9 @@ class StayAccounts:
 
             await journal.write_tables(save)
         if len(known) < len(keys):  # A dialogue was deleted before the conversion: any may be its.
-            return used
-        return [number for (number,) in _KEPT_NUMBERS.read(journal)]
+            return among
+        rows = _KEPT_NUMBERS.read(journal, start=among.start, stop=among.stop)
+        return [number for (number,) in rows]
 
     def collect_soon(self) -> None:
         """Let `collect_leftovers` look for money that ended stays have left."""

@@ -113,6 +113,7 @@ class Watcher:
         self._timeout_s = timeout_s
         self._key_pair = key_pair or KeyPair.generate()
         self._own_keys = OwnKeys(self._key_pair)
+        self._batch: tuple[tuple[KeyPair, ...], OwnKeys] | None = None
         self._proving = asyncio.Lock()
         self._is_private = True
         self._is_restricted = False
@@ -421,8 +422,22 @@ class Watcher:
                     subscription.connect(publish)
                     known += f",{publish}"
 
+    def _keys_of(self, batch: tuple[KeyPair, ...]) -> OwnKeys:
+        """Return a keyring with only these keys. The latest is kept, so it is proved only once."""
+        if self._batch is None or self._batch[0] != batch:
+            keys = OwnKeys(self._key_pair)
+            for each in batch:
+                keys.add(each)
+            self._batch = batch, keys
+        return self._batch[1]
+
     async def _ask(
-        self, kind: type[_R], make: Callable[[int], Request], frames: Sequence[bytes] = ()
+        self,
+        kind: type[_R],
+        make: Callable[[int], Request],
+        frames: Sequence[bytes] = (),
+        *,
+        batch: tuple[KeyPair, ...] = (),
     ) -> tuple[_R, list[bytes]]:
         """Send a request, and return the reply's header and further frames.
 
@@ -430,33 +445,33 @@ class Watcher:
             kind: The type that the reply must have.
             make: Creates the request's header from the request's number.
             frames: The frames after the request's header.
+            batch: Keys that replace those of `prove` for this request.
         """
-        if not self._own_keys:
+        keys = self._keys_of(batch) if batch else self._own_keys
+        if not keys:
             return await self._ask_once(kind, make, frames)
         for _ in range(PROOF_ROUNDS_MAX):
             try:
-                return await self._ask_once(kind, partial(self._with_keyring, make), frames)
+                return await self._ask_once(kind, partial(self._with_keyring, keys, make), frames)
             except RequestRefusedError as error:
                 if error.name != RequestRefusal.KEYS_UNPROVED:
                     raise
-            await self._prove_keys()
+            await self._prove_keys(keys)
         raise self._busy_error()
 
-    def _with_keyring(self, make: Callable[[int], Request], number: int) -> Request:
+    def _with_keyring(self, keys: OwnKeys, make: Callable[[int], Request], number: int) -> Request:
         request = make(number)
         if not isinstance(request, ABOUT_ACCOUNTS):
             return request
-        return msgspec.structs.replace(request, keyring=self._own_keys.keyring)
+        return msgspec.structs.replace(request, keyring=keys.keyring)
 
-    async def _prove_keys(self) -> None:
+    async def _prove_keys(self, keys: OwnKeys) -> None:
         """Send the proofs that the node lacks. Usually that is only the latest one."""
         async with self._proving:
-            start = len(self._own_keys) - 1
+            start = len(keys) - 1
             for _ in range(2 * KEYRING_MAX // PROOFS_MAX):
-                reply, _ = await self._ask_once(
-                    KeysProved, partial(self._own_keys.proofs, start=start)
-                )
-                if (start := reply.size) >= len(self._own_keys):
+                reply, _ = await self._ask_once(KeysProved, partial(keys.proofs, start=start))
+                if (start := reply.size) >= len(keys):
                     return
 
     async def _ask_once(

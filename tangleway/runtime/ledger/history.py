@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 
+from ledger_core import KeyPair
 from tangleway.node.client import Forgotten, Found
 from tangleway.runtime.ledger.port import BackwardLedger, LedgerPort, TransactionLike
 from tangleway.runtime.ledger.questions import HiddenError, LedgerQuestions, Page
@@ -51,8 +52,13 @@ async def latest_with_partner(
             yield transaction
 
 
-async def own_since(ledger: LedgerPort, *, after: int) -> tuple[list[TransactionLike], int]:
+async def own_since(
+    ledger: LedgerPort, *, after: int, batch: tuple[KeyPair, ...] = ()
+) -> tuple[list[TransactionLike], int]:
     """Return the records that the agent's keys have signed or received after a position.
+
+    Args:
+        batch: Keys to search for instead of the proved ones, besides that of the connection.
 
     Returns:
         The transactions in order, and the last position that was searched.
@@ -64,7 +70,7 @@ async def own_since(ledger: LedgerPort, *, after: int) -> tuple[list[Transaction
     found: list[TransactionLike] = []
     first = after + 1
     while True:
-        match await questions.own_log(first):
+        match await questions.own_log(first, batch=batch):
             case Found((page, stop)) if stop > first:
                 found += page
                 first = stop

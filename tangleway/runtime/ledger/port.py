@@ -134,8 +134,13 @@ class PrivateLedger(Protocol):
     async def position(self, transaction_id: bytes) -> int | None:
         """Return the position of anybody's transaction, None if there is none with that id."""
 
-    async def own_log(self, first: int) -> tuple[Sequence[TransactionLike], int]:
-        """Return the records of all proved keys in a part of the log, and where that part ends."""
+    async def own_log(
+        self, first: int, *, batch: tuple[KeyPair, ...] = ()
+    ) -> tuple[Sequence[TransactionLike], int]:
+        """Return the records of all proved keys in a part of the log, and where that part ends.
+
+        A `batch` of keys replaces those of `prove`, for this question only.
+        """
 
 
 def is_private(ledger: LedgerPort) -> bool:

@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
-from ledger_core import Receipt, Records, RefusedError, UnavailableError
+from ledger_core import KeyPair, Receipt, Records, RefusedError, UnavailableError
 from tangleway.node.client import (
     RETRY_AFTER_S,
     Absent,
@@ -92,10 +92,12 @@ class LedgerQuestions:
         answer = await self.transaction(transaction_id)
         return Found(answer.value.position) if isinstance(answer, Found) else answer
 
-    async def own_log(self, first: int) -> Found[tuple[Page, int]] | Forgotten:
+    async def own_log(
+        self, first: int, *, batch: tuple[KeyPair, ...] = ()
+    ) -> Found[tuple[Page, int]] | Forgotten:
         """Return the records of the agent's keys in the log's next part, and where that ends."""
         assert isinstance(self.ledger, PrivateLedger), "only such a ledger hides other histories"
-        return await _found_or_forgotten(self.ledger.own_log(first))
+        return await _found_or_forgotten(self.ledger.own_log(first, batch=batch))
 
     async def transaction(
         self, transaction_id: bytes, *, issued_at_us: int | None = None

@@ -94,11 +94,13 @@ class PrivateView:
         self._view(AskHistory(request=0, public_key=public_key))
         return await self._ledger.last_history(public_key, **page)
 
-    async def own_log(self, first):
+    async def own_log(self, first, *, batch=()):
+        keys = {each.public_key for each in batch}
+        reader = LedgerReader(self._reader.own, keys) if batch else self._reader
         await self._ledger.tips()
         records = [*self._ledger.records.values()]
         parties = lambda each: (each.record[field].tobytes() for field in ("issuer", "target"))  # noqa: E731
-        own = [each for each in records[first:] if any(map(self._reader.owns, parties(each)))]
+        own = [each for each in records[first:] if any(map(reader.owns, parties(each)))]
         return own, len(records)
 
     def _view(self, question):

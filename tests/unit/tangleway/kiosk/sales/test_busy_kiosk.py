@@ -6,11 +6,12 @@ from msgspec.structs import replace
 from tangleway.buying import trip_accounts
 from tangleway.kiosk.payment_ways import payment_ways
 from tangleway.kiosk.sale_receipts import ReceiptIssuer
-from tangleway.kiosk.sales import ended as past_sales, refunds
+from tangleway.kiosk.sales import ended as past_sales, older_accounts, refunds, stay_accounts
 from tangleway.kiosk.sales.due_documents import DueDocuments
 from tangleway.kiosk.sales.sale_store import load_payment, store_sale, write_sale
 from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, ChargeSale, SalePart
 from tangleway.negotiation.messages import CableGap
+from tangleway.node.protocol import KEYRING_MAX
 from tangleway.records.listed_sales import PaymentWay
 from tangleway.runtime import DebtKind, MemoryJournal, SqlJournal, SystemClock
 from tangleway.runtime.accounts import ReceiptBook
@@ -90,6 +91,37 @@ async def test_parking_refund_on_a_private_ledger_reaches_the_card_or_becomes_a_
             is_lost = deleted == "before the upgrade"
             assert debts == [paid] * is_lost
             assert await at.cards.balance(card) == GRANT - paid * is_lost
+            assert town.balance("kiosk") == GRANT
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+async def test_refunds_of_sessions_that_the_keyring_has_no_room_for_reach_their_cards(
+    town, monkeypatch, is_interrupted
+):
+    assert 4 * stay_accounts.RECENT_ACCOUNTS <= KEYRING_MAX
+    monkeypatch.setattr(stay_accounts, "RECENT_ACCOUNTS", 1)
+    monkeypatch.setattr(older_accounts, "BATCH_SIZE", 1)
+    monkeypatch.setattr(older_accounts, "PASS_INTERVAL_US", 100 * 10**6)
+    town.is_private = True
+    async with town.playing(10_000), open_shop(town, car_park()) as shop:
+        async with town_kiosk(town, "square") as at:
+            cards = [(await parked_and_left(at))[0] for _ in range(4)]
+        *entries, later = sorted(await town.entries("square"), key=lambda it: -it.opened_at_us)
+        for entry in entries:
+            await refund(town, shop.runtime, None, entry=entry)
+        if is_interrupted:
+            async with town_kiosk(town, "square"):
+                await town.clock.sleep(refunds.CHECK_S / 2)
+
+        async with town_kiosk(town, "square") as at:
+            await town.clock.sleep(60)
+            balances = [await at.cards.balance(each) for each in cards]
+            assert [each == GRANT for each in balances] == [False, True, True, True]
+
+            await refund(town, shop.runtime, None, entry=later)
+            await town.clock.sleep(100)
+            assert await owed(at) == []
+            assert [await at.cards.balance(each) for each in cards] == [GRANT] * 4
             assert town.balance("kiosk") == GRANT
 
 

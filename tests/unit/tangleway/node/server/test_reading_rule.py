@@ -130,6 +130,16 @@ async def test_a_full_keyring_drops_its_oldest_keys(tmp_path, monkeypatch):
             await client.account(BEN.public_key)
 
 
+async def test_a_batch_of_keys_is_read_apart_and_displaces_no_proved_key(tmp_path, monkeypatch):
+    monkeypatch.setattr(client_keyring, "KEYRING_MAX", 8)
+    others = tuple(KeyPair.from_seed(bytes([99, each] * 16)) for each in range(7))
+    async with private(tmp_path, STRANGER) as client:
+        client.prove(BEN)
+        for batch, positions in [((*others, CLEO), [2]), (others, []), ((), [1, 2])]:
+            found, _ = await client.own_log(0, batch=batch)
+            assert [each.position for each in found] == positions
+
+
 def proofs(name, *, made_for):
     proof = key_proof(BEN, connection=made_for)
     return ProveKeys(request=1, id=name, start=0, proofs=((BEN.public_key, proof),))

@@ -1,0 +1,89 @@
+"""Searches a private ledger for refunds to the accounts of a kiosk's older parking sessions.
+
+A connection reads only the accounts whose keys it has proved, and its keyring has no room for all
+sessions that a large car park keeps. So a *pass* goes through the older accounts in batches, each
+with a keyring of its own. All batches search the log from the same position, which moves on only
+when the pass is complete. An interrupted pass therefore misses nothing.
+"""
+
+from collections.abc import Awaitable, Callable, Sequence
+
+from ledger_core.units import US_PER_S
+from tangleway.kiosk.sales.stay_accounts import StayAccounts
+from tangleway.runtime import JournalNotes, Runtime, TransactionLike
+from tangleway.runtime.journal.note_kinds import NoteKind
+from tangleway.runtime.ledger import own_since
+
+SEARCHED_NOTE = NoteKind("kiosk older accounts/", int)
+"""Prefix of a journal key; the number of a network follows. The entry contains the last position
+on its ledger that was searched for all older accounts."""
+
+BATCH_SIZE = 1_024
+"""How many accounts are searched at once. Each costs a signature, which the node verifies."""
+
+PASS_INTERVAL_US = 3_600 * US_PER_S
+"""The shortest time between the beginnings of two passes. [µs]"""
+
+
+class OlderAccounts:
+    """The search on one ledger.
+
+    Args:
+        runtime: The kiosk's connection to that ledger, its journal and its clock.
+    """
+
+    def __init__(self, runtime: Runtime, accounts: StayAccounts) -> None:
+        self._runtime = runtime
+        self._accounts = accounts
+        self._positions = JournalNotes(runtime.journal, SEARCHED_NOTE)
+        self._network = str(runtime.network_number)
+        self._began_us: int | None = None
+        self._remaining: Sequence[int] = ()
+        """The numbers of the accounts that this pass has not searched yet."""
+        self._after = -1
+        """The position after which this pass searches."""
+        self._done: list[int] = []
+        """For each searched batch: the last position up to which all its refunds are entered."""
+
+    async def search_batch(
+        self, enter: Callable[[list[TransactionLike], int], Awaitable[int]], *, searched: int
+    ) -> None:
+        """Search the next batch of accounts, if one is due.
+
+        Args:
+            enter: Gets the transactions to them and the last position that was read, and returns
+                the last position that need not be read again.
+            searched: The last position that was searched for the recent accounts.
+
+        Raises:
+            UnavailableError: The ledger is offline; the next call repeats the batch.
+        """
+        if not self._remaining:
+            await self._begin_if_due(searched)
+        if not self._remaining:
+            return
+
+        batch = await self._accounts.keys_of(self._remaining[:BATCH_SIZE])
+        keys = {each.public_key for each in batch}
+        found, latest = await own_since(self._runtime.ledger, after=self._after, batch=batch)
+        received = [each for each in found if each.record["target"].tobytes() in keys]
+        self._done.append(await enter(received, latest))
+        self._remaining = self._remaining[BATCH_SIZE:]
+        if not self._remaining:
+            await self._positions.set(self._network, min(self._done))
+
+    async def _begin_if_due(self, searched: int) -> None:
+        now_us = self._runtime.clock.now_us()
+        if self._began_us is not None and 0 <= now_us - self._began_us < PASS_INTERVAL_US:
+            return
+        if not (older := await self._accounts.older_numbers()):
+            return
+
+        saved = await self._positions.get(self._network)
+        self._after = searched if saved is None else min(saved, searched)
+        await self._positions.set(self._network, self._after)
+        self._remaining = await self._accounts.kept_numbers(older)
+        if not self._remaining:
+            await self._positions.set(self._network, searched)
+        self._done = []
+        self._began_us = now_us
