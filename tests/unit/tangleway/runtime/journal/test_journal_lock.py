@@ -37,7 +37,7 @@ async def test_second_seller_on_the_same_journal_is_refused_without_changing_it(
     write_key(tmp_path / "site.key", KeyPair.generate())
     settings = settings_of(link)
     async with AsyncExitStack() as first:
-        _, boot, _ = await _open_journal_and_count_start(settings_of(journal), "toll", first)
+        _, boot, *_ = await _open_journal_and_count_start(settings_of(journal), "toll", first)
         with pytest.raises(JournalInUseError, match=f"process {os.getpid()}") as refused:
             async with open_runtime(settings, role="charger"):
                 pass
