@@ -102,7 +102,7 @@ async def parking(folder, monkeypatch, *, speed=SPEED, **changes):
 
     async with AsyncExitStack() as stack:
         stack.push_async_callback(journal.close)
-        await stack.enter_async_context(beside(pass_time_slowly(town)))
+        await stack.enter_async_context(beside(pass_time_slowly(town, journal)))
         shop = await stack.enter_async_context(AsyncExitStack())
         await shop.enter_async_context(open_shop(town, settings))
         ben = await stack.enter_async_context(shopper(town, "ben"))
@@ -173,8 +173,9 @@ async def test_parking_receipt_ends_at_the_exit_even_if_nothing_was_due_there(
     assert float(row["hours"]) * 3_600 == pytest.approx(parked_s, abs=5)
 
 
-async def pass_time_slowly(town):
+async def pass_time_slowly(town, journal):
     """Let time pass, but leave room for the threads of journal and book."""
     while True:
         await SystemClock().sleep(0.005)
+        await journal.transact(lambda _: None)  # A slow disk must not lengthen the stay.
         await town.clock.advance(0.05)
