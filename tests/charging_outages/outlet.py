@@ -288,9 +288,9 @@ def play(device, script, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, buy=Non
         pricing=pricing,
         budget=18_000_000,
     )
-    with ExitStack() as stack, virtual_loop() as loop:
+    with ExitStack() as stack, virtual_loop() as loop, ExitStack() as patches:
         for module, name, value in SELDOM:
-            stack.enter_context(mock.patch.object(module, name, value))
+            patches.enter_context(mock.patch.object(module, name, value))
         bench = kind(World(tables, loop=loop), device, stack)
         bench.wanted_wh = wanted_wh
         if buy is not None:
