@@ -22,6 +22,7 @@ EXCEPTIONS = {
         "test_purchases_go_on_during_a_flood_of_a_thousand_connections",
         "test_latency_benchmark_reports_durable_and_final_percentiles",
         "test_study_benchmark_gives_every_figure_of_the_page",
+        "test_district_and_commands_benchmarks_give_every_figure_of_the_page",
     ),
     "They compile the engines once more": (
         "test_simd_verifier_tests_pass_with_bounds_checks_enabled",

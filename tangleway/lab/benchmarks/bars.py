@@ -64,6 +64,9 @@ PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
     "study.replay": RatioLimit(8),
     "study.replay_large": RatioLimit(8),
     "study.large_s": RatioLimit(12, "at most"),
+    "district.day_s": RatioLimit(3.3, "at most"),
+    "district.large_s": RatioLimit(12, "at most"),
+    "district.large_mb": RatioLimit(12, "at most"),
 }
 """The limit of each promised result, or its limits by vector instructions."""
 
@@ -95,6 +98,7 @@ MEANINGS: Mapping[str, str] = {
     "site.processor_s": "a site with 100 charging cars, for each car and hour: processor time",
     "site.syncs": "the same: syncs",
     "site.written_mb": "the same: written to disk, with its kiosk",
+    "site.with_kiosk_s": "the site with 100 cars and its kiosk, per car and hour: processor time",
     "site.large_s": "a site with 250 charging cars, for each car and hour: processor time",
     "start.processor_s": "`site run`, until the site is open: processor time",
     "start.memory_mb": "a site that has just opened: memory of all its processes (PSS)",
@@ -112,6 +116,15 @@ MEANINGS: Mapping[str, str] = {
     "study.replay": "`tw.replay` with a control function: a month of 100 cars a day",
     "study.replay_large": "the same: three days of 1,000 cars, unrounded times, with `step_s`",
     "study.replay_scarce": "no function, no `step_s`, and scarce power: 20 days of 150 cars",
+    "district.day_s": "a district's day of 150 cars on 640 junctions: processor time",
+    "district.map_s": "the same district with 30 cars on 6,400 junctions",
+    "district.large_s": "a district's day of 1,500 cars: processor time",
+    "district.large_mb": "a district's day of 1,500 cars: resident memory",
+    "commands.scenarios_s": "`scenarios`: processor time, from the start to the exit",
+    "commands.replay_s": "the same for `sessions replay` of 280 sessions",
+    "commands.site_show_s": "the same for `site show`",
+    "commands.receipt_s": "the same for `receipt verify`",
+    "commands.script_s": "the same for the README's script with four cars",
     "export.year_s": "`sessions export --by month` of 50,000 sales: processor time",
     "channels.five_p99_ms": "data channel: 5,000 messages/s to 5 readers, p99",
     "channels.many_p99_ms": "100 messages/s to 200 readers, of which 20 decode at once, p99",

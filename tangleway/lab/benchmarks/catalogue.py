@@ -5,6 +5,7 @@ from collections.abc import Callable
 from tangleway.lab.benchmarks import (
     channels,
     dashboard,
+    district,
     fairness,
     growth,
     latency,
@@ -51,6 +52,12 @@ def _run_export(options: Options) -> list[Result]:
     return export.run(options)
 
 
+def _run_commands(options: Options) -> list[Result]:
+    from tangleway.lab.benchmarks import commands  # the same
+
+    return commands.run(options)
+
+
 def _run_cars(options: Options) -> list[Result]:
     from tangleway.lab.benchmarks import cars  # the same
 
@@ -73,6 +80,8 @@ CATALOGUE: dict[str, Callable[[Options], list[Result]]] = {
     "start": _run_start,
     "idle": _run_idle,
     "study": study.run,
+    "district": district.run,
+    "commands": _run_commands,
     "export": _run_export,
     "fairness": fairness.run,
     "channels": channels.run,

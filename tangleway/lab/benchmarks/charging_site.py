@@ -121,9 +121,10 @@ def run(options: Options) -> list[Result]:
     """Measure what sites of three sizes use while all their cars charge.
 
     Returns:
-        For one car and hour: ``site.processor_s``, ``site.syncs``, and ``site.written_mb``, which
-        includes the kiosk. ``site.large_s`` compares the large site with the small one. A figure
-        is left out if this machine does not count it.
+        For one car and hour: ``site.processor_s`` and ``site.syncs`` of the agent, and
+        ``site.with_kiosk_s`` and ``site.written_mb``, which include the kiosk. ``site.large_s``
+        compares the large site with the small one. A figure is left out if this machine does not
+        count it.
 
     Raises:
         NotReadyError: A program has not started.
@@ -146,6 +147,7 @@ def run(options: Options) -> list[Result]:
 
     return [
         *compared("site.processor_s", "s", "processor_s"),
+        *compared("site.with_kiosk_s", "s", "processor_s", programs=2),
         *compared("site.syncs", "syncs", "syncs"),
         *compared("site.written_mb", "MB", "written_bytes", programs=2, per=MEGABYTE),
         summarize(

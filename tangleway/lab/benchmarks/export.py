@@ -2,8 +2,6 @@
 
 import asyncio
 import csv
-import resource
-import subprocess
 import tempfile
 from pathlib import Path
 
@@ -13,6 +11,7 @@ from tangleway.lab.benchmarks.charging_site import TANGLEWAY
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result
 from tangleway.lab.benchmarks.rounds import Rounds
+from tangleway.lab.benchmarks.timed_programs import timed_program
 
 SALES = 50_000
 SALES_QUICK = 200
@@ -50,18 +49,9 @@ def run(options: Options) -> list[Result]:
 
 def _export_s(folder: Path, count: int, *, last_day: str = "9999-12-31") -> float:
     """Return the processor time of an export that must have `count` sales. [s]"""
-    words = ["sessions", "export", str(folder), "--by", "month", "--until", last_day]
-    before_s = _children_s()
-    done = subprocess.run(  # noqa: S603 (our own program)
-        [*TANGLEWAY, *words], capture_output=True, text=True, check=False
-    )
-    used_s = _children_s() - before_s
-    exported = sum(int(row["sales"] or 0) for row in csv.DictReader(done.stdout.splitlines()))
-    if done.returncode or exported != count:
-        raise CheckFailedError(f"the export has {exported} of {count} sales: {done.stderr.strip()}")
-    return used_s
-
-
-def _children_s() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
+    words = ["sessions", "export", ".", "--by", "month", "--until", last_day]
+    done = timed_program([*TANGLEWAY, *words], folder)
+    exported = sum(int(row["sales"] or 0) for row in csv.DictReader(done.output.splitlines()))
+    if exported != count:
+        raise CheckFailedError(f"the export has {exported} of {count} sales")
+    return done.processor_s

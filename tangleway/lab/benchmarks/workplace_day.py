@@ -88,7 +88,7 @@ def with_acn(sites: list[list[WorkplaceStay]]) -> float:
     return energy_kwh
 
 
-def _peak_mb() -> float:
+def peak_mb() -> float:
     """Return this process's peak memory. On Linux, `ru_maxrss` includes the parent's peak."""
     if sys.platform == "darwin":
         return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e6
@@ -106,7 +106,7 @@ def cost_of(simulate: Callable[[list[list[WorkplaceStay]]], float], cars: int) -
     began_s = time.process_time()
     energy_kwh = simulate(random_sites(cars))
     processor_s = time.process_time() - began_s
-    return {"processor_s": processor_s, "resident_mb": _peak_mb(), "energy_kwh": energy_kwh}
+    return {"processor_s": processor_s, "resident_mb": peak_mb(), "energy_kwh": energy_kwh}
 
 
 if __name__ == "__main__":
