@@ -28,7 +28,10 @@ DATABASES = {"sqlalchemy", "pydantic"}
 
 UNUSED = {
     "scenarios": {*DATABASES, "numpy", "zmq", "nacl", "charger_agent", "vehicle_agent"},
-    "sessions replay sessions.csv --limit 22kW": {*DATABASES, "aiomqtt", "parking_agent"},
+    "sessions replay sessions.csv --prices prices.csv --limit 22kW --tariff 0.50": {
+        *DATABASES,
+        *("aiomqtt", "parking_agent"),
+    },
     "site show mill": {*DATABASES, "numpy", "zmq", "scenarios", "vehicle_agent"},
     "receipt verify receipt.json": {*DATABASES, "charger_agent", "parking_agent", "scenarios"},
 }
@@ -37,7 +40,10 @@ UNUSED = {
 
 @pytest.mark.parametrize("command", UNUSED)
 def test_command_loads_no_costly_package_that_it_does_not_use(command, tmp_path):
-    (tmp_path / "sessions.csv").write_text("arrival,departure,kwh\n8,17,12\n")
+    (tmp_path / "sessions.csv").write_text("start,end,kwh\n2027-01-04 08:00,2027-01-04 09:30,12\n")
+    (tmp_path / "prices.csv").write_text(
+        "time,EUR/kWh\n2027-01-04 08:00,0.3\n2027-01-04 09:00,0.2\n"
+    )
     (tmp_path / "receipt.json").write_text("{}")
     assert run_here("site", "new", tmp_path / "mill", "--emulated", "--yes").returncode == 0
 
@@ -46,4 +52,5 @@ def test_command_loads_no_costly_package_that_it_does_not_use(command, tmp_path)
 
     loaded = set(done.stdout.splitlines()[-1].split())
     assert "tangleway.cli.command" in loaded
+    assert (tmp_path / "replay.html").exists() == ("replay" in command), done.stderr
     assert loaded & {*UNUSED[command], "textual", "aiohttp"} == set()
