@@ -41,10 +41,10 @@ vouchers = [
 submit("last voucher", [vouchers[-1]])
 submit("earlier voucher", [vouchers[0]])
 
-# A batch is validated as a whole. The first large one also loads the fastest engine.
-for label in ("warm-up batch", "timed batch"):
+# A batch is validated as a whole. A large job also loads the fastest engine.
+for label, size in (("warm-up batch", 25_000), ("timed batch", 5_000)):
     start = ledger.next_sequence(alice.public_key)
-    batch = [pay(bob, tokens("0.0001"), start + n) for n in range(10_000)]
+    batch = [pay(bob, tokens("0.0001"), start + n) for n in range(size)]
     began_s = time.process_time()
     submit(label, batch)
 rate = len(batch) / (time.process_time() - began_s)

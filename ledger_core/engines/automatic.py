@@ -13,8 +13,8 @@ from ledger_core.engine_choice import ENGINES, JUDGES
 from ledger_core.engines.compiled_code import BackgroundCompiler, using_cache
 from ledger_core.validator import JUDGING
 
-SIGNATURES_MIN = 8_192
-"""Smaller jobs never load Numba: libsodium verifies this many signatures in less time."""
+SIGNATURES_MIN = 24_576
+"""Smaller jobs never load Numba: that takes about as long as libsodium needs for them."""
 
 
 class AutomaticChoice:

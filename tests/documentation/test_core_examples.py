@@ -34,7 +34,7 @@ def test_ledger_example_prints_payments_rejections_and_an_inclusion_proof(capsys
     printed = " ".join(capsys.readouterr().out.split())
     assert "double spend SEQUENCE_USED Alice 40, Bob 60, Carol 0" in printed
     assert "earlier voucher HOLD_CLOSED Alice 36.5, Bob 60, Carol 3.5" in printed
-    assert printed.endswith("15 hashes prove that the transfer is among 20,004 transactions")
+    assert printed.endswith("15 hashes prove that the transfer is among 30,004 transactions")
 
 
 def test_the_code_of_the_ledger_guide_runs():

@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from ledger_core.engines.automatic import SIGNATURES_MIN
 from ledger_core.engines.compiled_code import find_folder, is_compiled, start_compiler
 from tests.support.ledger.compiled_kernels import needs_numba
 from tests.support.shares import slow_after
@@ -25,15 +26,17 @@ fields = dict(target=site.public_key, amount=1, network=1, parents=(ledger.genes
 some = [lc.transfer(car, sequence=n, issued_at=0, valid_for=60, **fields) for n in range(64)]
 data = bytearray(np.stack(some).tobytes() * ({size} // 64))
 data[-10] ^= 1
-verdicts = ledger.apply(lc.parse_records(bytes(data)), at=1).tolist()
+batches = lc.parse_records(bytes(data)).reshape(-1, {batch})
+verdicts = [code for batch in batches for code in ledger.apply(batch, at=1).tolist()]
 cache = sys.modules["numba"].config.CACHE_DIR if "numba" in sys.modules else None
 print(json.dumps([lc.judging_in_use(), cache, lc.engine_in_use().reason, verdicts]))
 """
 
 
-def run_script(before="", size=8_192):
+def run_script(before="", size=SIGNATURES_MIN, batch=None):
     """Return the batch engine, Numba's cache (None if not loaded), a reason and the verdicts."""
-    command = [sys.executable, "-W", "error", "-c", SCRIPT.format(before=before, size=size)]
+    script = SCRIPT.format(before=before, size=size, batch=batch or size)
+    command = [sys.executable, "-W", "error", "-c", script]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (0, "")
     return json.loads(done.stdout)
@@ -52,8 +55,14 @@ def test_large_batch_uses_the_cached_compiled_engine_with_identical_verdicts():
     assert len(set(verdicts)) > 3
 
 
-@pytest.mark.parametrize(("before", "size"), [("", 4_096), ("lc.use_judging('numpy')", 8_192)])
-def test_small_batch_or_explicit_numpy_engine_does_not_load_numba(before, size):
+def test_many_batches_of_16_also_switch_to_the_compiled_engine():
+    assert run_script(batch=16)[0] == "kernels"
+
+
+@pytest.mark.parametrize(
+    ("before", "size"), [("", 8_192), ("lc.use_judging('numpy')", SIGNATURES_MIN)]
+)
+def test_small_job_or_explicit_numpy_engine_does_not_load_numba(before, size):
     assert run_script(before, size)[:2] == ["numpy", None]
 
 
