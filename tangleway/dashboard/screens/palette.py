@@ -6,6 +6,7 @@ from typing import cast
 
 from textual.command import CommandPalette, Hit, Hits, Provider
 from textual.content import Content
+from textual.css.query import NoMatches
 
 from tangleway.dashboard.drawing.finder import found
 from tangleway.dashboard.screens.pane import Dashboard
@@ -16,11 +17,19 @@ commands, because a user who types an id is not looking for a command."""
 
 
 class SteadyPalette(CommandPalette):
-    """Textual's palette, without its crash when a page key is pressed before the list is ready."""
+    """Textual's palette, without its crashes before the list is ready, and after it is gone."""
 
     def _action_command_list(self, action: str) -> None:
         with suppress(KeyError):  # Textual 8 raises this for a page key in an empty list
             super()._action_command_list(action)
+
+    async def _watch__show_busy(self) -> None:
+        with suppress(NoMatches):  # It runs later, when Escape may have closed the palette.
+            await super()._watch__show_busy()
+
+    def _watch__list_visible(self) -> None:
+        with suppress(NoMatches):
+            super()._watch__list_visible()
 
 
 class Things(Provider):

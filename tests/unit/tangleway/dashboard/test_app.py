@@ -189,6 +189,18 @@ async def test_navigation_keys_do_not_crash_a_command_palette_that_is_still_load
 
 
 @pytest.mark.heavy
+async def test_command_palette_survives_becoming_busy_after_escape() -> None:
+    app = app_of(city())
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("colon", "a")
+        palette = app.screen
+        await pilot.press("escape")
+        await palette._watch__show_busy()  # Under load, Textual calls it this late.
+        assert not isinstance(app.screen, CommandPalette)
+        assert not palette.children
+
+
+@pytest.mark.heavy
 async def test_every_command_palette_entry_runs_without_error() -> None:
     app = app_of(city())
     async with app.run_test(size=(80, 24)) as pilot:
