@@ -17,6 +17,7 @@ from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.model import new_model
 from tangleway.runtime import DriverSilentError, EarlyPorts, SqlJournal, SystemClock
 from tangleway.settings import load
+from tests.support.dashboard.questions import answer
 from tests.support.parking.loop_gate import LOOP_GATE, LoopGate
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
@@ -101,5 +102,5 @@ async def sees(app, *texts):
 
 async def confirm(pilot, reason="x"):
     """Type a reason into the open question, and wait until its command is done."""
-    await pilot.press(*reason, "enter")
+    await answer(pilot, reason)
     await until(lambda: len(pilot.app.screen_stack) == 1, "the end of the question")

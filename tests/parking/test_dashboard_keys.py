@@ -21,6 +21,7 @@ from tests.parking.staffed_gates import (
     running,
     sees,
 )
+from tests.support.dashboard.questions import answer
 from tests.support.patience import until
 
 SIZE = (80, 24)
@@ -113,7 +114,8 @@ async def test_opening_all_barriers_needs_a_confirmation_and_names_those_that_st
             await pilot.press("escape")
             assert not seller.closure
 
-            await pilot.press("O", "enter")
+            await pilot.press("O")
+            await answer(pilot)
             await sees(app, "NOT ALL BARRIERS ARE OPEN", "ALL OPEN, not selling", "exit held open")
             await pilot.press("c")
             await sees(app, "Resume selling at square?")

@@ -175,7 +175,7 @@ class GateKeysPane(Pane):
             if is_confirmed:
                 self.app.run_worker(self._open_all())
 
-        self.app.push_screen(ConfirmScreen(question, details), send)
+        self.app.push_screen(ConfirmScreen(question, details, is_far_reaching=True), send)
 
     async def _open_all(self) -> None:
         try:
@@ -199,7 +199,10 @@ class GateKeysPane(Pane):
         async def send(fields: dict[str, str]) -> str:
             return await self._send(**command, **fields)
 
-        self.app.push_screen(ConfirmScreen(question, details, send=send))
+        is_for_all = command["verb"] in {"close", "resume"} or command.get("who") == EVERYBODY
+        self.app.push_screen(
+            ConfirmScreen(question, details, send=send, is_far_reaching=is_for_all)
+        )
 
     async def _send(self, **fields: str) -> str:
         """Send a command, and show its effect together with its outcome."""

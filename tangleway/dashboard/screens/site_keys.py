@@ -146,7 +146,9 @@ class SitePane(Pane):
             question += f" {SALE_CONSEQUENCES[verb]}"
         target = outlet.station if verb == "reset" else outlet.name
         send = partial(self._send, verb, target)
-        self.app.push_screen(ConfirmScreen(question, _details(outlet), send=send))
+        self.app.push_screen(
+            ConfirmScreen(question, _details(outlet), send=send, is_far_reaching=verb == "reset")
+        )
 
     def action_refund(self) -> None:
         """Ask for an amount and confirmation, then refund a sale."""

@@ -11,6 +11,7 @@ from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.attention import NewAlerts, window_title
 from tangleway.dashboard.screens.outlet_page import OutletPagePane
 from tangleway.dashboard.site_link import SiteLink
+from tests.support.dashboard.questions import answer
 from tests.support.dashboard.received import metrics, model_of
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
@@ -67,7 +68,8 @@ async def test_key_on_an_alert_commands_its_outlet(about, keys, command):
         await pilot.press("9")
         await shown(app, "Enter Show  R Reset  c Close")
 
-        await pilot.press(*keys, "x", "enter")
+        await pilot.press(*keys)
+        await answer(pilot, "x")
         await until(lambda: site.commands, "the command")
 
     assert site.commands == [command]

@@ -14,6 +14,7 @@ from charger_agent.staff import (
 from ledger_core import RefusedError
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.site_link import SiteLink
+from tests.support.dashboard.questions import answer
 from tests.support.dashboard.received import metrics, model_of, news
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
@@ -102,9 +103,10 @@ async def test_command_key_sends_its_command_only_after_a_reason_is_entered(keys
     app = app_of(site, start="overview")
     async with app.run_test(size=(120, 35), notifications=True) as pilot:
         await shown(app, "CP1/1")
-        await pilot.press(*keys, "enter")
+        await pilot.press(*keys)
+        await answer(pilot)
         assert not site.commands
-        await pilot.press("q", "enter")
+        await answer(pilot, "q")
 
         await shown(app, f"[red]{command['verb']} is done")
         assert site.commands == [command | {"reason": "q"}]
