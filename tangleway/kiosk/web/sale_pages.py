@@ -31,6 +31,7 @@ from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
 from tangleway.kiosk.web.phones import Phones, phone_of
 from tangleway.kiosk.web.price_texts import present_rate
+from tangleway.kiosk.web.sale_looks import look_of
 from tangleway.kiosk.web.sale_states import HEADLINES, SaleState, sale_state
 from tangleway.kiosk.web.server import client_of
 from tangleway.negotiation import Service
@@ -217,6 +218,7 @@ class SalePages:
         time_s += 0 if progress is None else progress.time_s
         return {
             "headline": words.gettext(HEADLINES[state], time=start),
+            "look": look_of(state),
             "progress": progress,
             "cost": cost,
             "at_most": _cost_max(sale),

@@ -12,7 +12,7 @@ from tangleway.kiosk.cards.status import CardStatus
 from tangleway.kiosk.web.layout import HEADERS, TEMPLATES
 from tangleway.kiosk.web.link_states import LinkListState, LinkState
 from tangleway.kiosk.web.sale_states import SaleState
-from tests.integration.kiosk.phone_browser import PHONE, needs_browser, text_of, until_shown
+from tests.integration.kiosk.phone_browser import PHONE, needs_browser, tap, text_of, until_shown
 from tests.support.patience import until
 from tests.support.processes.browser import browser
 from tests.support.processes.foreign_station import foreign_package
@@ -65,7 +65,7 @@ class Shown:
         if file := self.gallery.files.get(request.path):
             kind = "text/css" if request.path.endswith("css") else "text/javascript"
             return web.Response(text=file, content_type=kind)
-        if request.path != "/":
+        if request.path != "/" and request.method == "GET":
             return web.Response(status=204)
         self.requests += 1
         if not self.html:
@@ -79,7 +79,7 @@ async def showing(gallery, folder, name):
     shown = Shown(gallery)
     shown.choose(name)
     application = web.Application()
-    application.router.add_get("/{path:.*}", shown.answer)
+    application.router.add_route("*", "/{path:.*}", shown.answer)
     runner = web.AppRunner(application, shutdown_timeout=0)
     await runner.setup()
     try:
@@ -186,10 +186,10 @@ async def test_second_half_of_a_double_tap_follows_no_link(gallery, tmp_path):
     """The page's clock is stopped, so the tap comes right after its load."""
     async with showing(gallery, tmp_path, "sale stopping") as (page, _):
         x, y = await page.run("""
-            performance.now = () => loadedAt;
+            performance.now = () => 0;
             window.tapped = new Promise((done) => window.addEventListener(
                 "click", (event) => done([event.target.localName, event.defaultPrevented])));
-            const box = document.querySelector("footer a").getBoundingClientRect();
+            const box = document.querySelector(".aside a").getBoundingClientRect();
             [box.x + box.width / 2, box.y + box.height / 2]""")
         for kind in ("mousePressed", "mouseReleased"):
             await page.ask(
@@ -208,6 +208,43 @@ async def test_page_says_how_old_it_is_while_the_kiosk_does_not_answer(gallery, 
         shown.choose("sale site-silent")
         await page.run(UPDATE)
         assert "last updated" not in await until_shown(page, "No connection")
+
+
+async def test_tap_without_an_answer_says_so_and_can_be_repeated(gallery, tmp_path):
+    async with showing(gallery, tmp_path, "sale charging") as (page, shown):
+        network = {"latency": 0, "downloadThroughput": -1, "uploadThroughput": -1}
+        await page.ask("Network.enable")
+        await page.ask("Network.emulateNetworkConditions", offline=True, **network)
+        await tap(page, "[value=stop]")
+        assert "Charging" in await until_shown(page, "Your tap got no answer")
+        assert await page.run("document.activeElement.id") == "unsent"
+
+        shown.html = shown.html.replace("kWh</dd>", "kWh more</dd>")
+        await page.ask("Network.emulateNetworkConditions", offline=False, **network)
+        assert "Your tap got no answer" in await until_shown(page, "kWh more")
+        shown.choose("sale stopping")
+        await tap(page, "[value=stop]")
+        assert "no answer" not in await until_shown(page, "Stopping")
+
+
+@pytest.mark.parametrize("has_script", [True, False])
+async def test_refused_code_gets_the_focus_on_a_zoomed_screen(gallery, tmp_path, has_script):
+    async with showing(gallery, tmp_path, "outlet") as (page, shown):
+        size = {"width": ZOOMED_PX, "height": 320, "deviceScaleFactor": 1, "mobile": True}
+        await page.ask("Emulation.setDeviceMetricsOverride", **size)
+        shown.choose("outlet refused")
+        if not has_script:
+            shown.html = shown.html.replace('<script src="/page.js" defer></script>', "")
+        send = "requestSubmit" if has_script else "submit"
+        await page.run(f"""
+            window.code = document.querySelector("[name=code]");
+            code.value = "7KQM";
+            code.form.{send}()""")
+        await until_shown(page, "This code is not known here")
+        await until(lambda: page.run("document.activeElement.id == 'notice'"), "the focus")
+        top = await page.run("document.activeElement.getBoundingClientRect().top")
+        assert 0 <= top < size["height"]
+        assert await page.run("document.querySelector('[name=code]').ariaInvalid") == "true"
 
 
 async def test_page_reloads_itself_without_the_script(gallery, tmp_path):

@@ -38,6 +38,8 @@ def test_text_has_enough_contrast_with_any_brand_colour() -> None:
         (light, dark), ("text", "quiet", "stop"), ("page", "panel", "note", "wrong")
     ):
         assert contrast(mode[text], mode[background]) >= TEXT_CONTRAST
+    for mode, tone in product((light, dark), ("active", "waiting", "done")):
+        assert contrast(mode[tone], mode[f"{tone}-soft"]) >= TEXT_CONTRAST
 
     for channels in product(range(0, 256, 51), repeat=3):
         own = variables(colour_variables("#" + bytes(channels).hex()))
