@@ -134,6 +134,7 @@ class Reason(StrEnum):
     )
     REPLUG = translatable("the charger does not start: pull out the cable, and plug it in again")
     QUICKER = translatable("somebody else was quicker at this outlet")
+    USED_CABLE = translatable("another purchase has charged the car at this outlet")
 
     # Outages.
     NO_MONEY = translatable("the kiosk cannot pay now: tell the staff of this site")

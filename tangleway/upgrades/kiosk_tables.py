@@ -30,7 +30,8 @@ _TABLES = {
     "kiosk_charge": """
         sale VARCHAR NOT NULL, energy_wh INTEGER NOT NULL, time_s INTEGER NOT NULL,
         id_hash VARCHAR NOT NULL, plugged_us INTEGER NOT NULL, cable_from_us INTEGER NOT NULL,
-        cable_by_us INTEGER NOT NULL, plug_in INTEGER NOT NULL, budget INTEGER NOT NULL,
+        cable_by_us INTEGER NOT NULL, plug_in INTEGER NOT NULL,
+        is_takeover_confirmed BOOLEAN NOT NULL, budget INTEGER NOT NULL,
         charged_until_us INTEGER NOT NULL, stopped_us INTEGER NOT NULL, shortfall INTEGER NOT NULL,
         is_shortfall_dismissed BOOLEAN NOT NULL, mix_up_loss INTEGER NOT NULL,
         evidence VARCHAR NOT NULL, gap VARCHAR, outlet VARCHAR NOT NULL, cable_us INTEGER NOT NULL,
@@ -127,6 +128,7 @@ class _Sale(msgspec.Struct):
     cable_from_us: int = 0
     cable_by_us: int = 0
     plug_in: int = 0
+    is_takeover_confirmed: bool = False
     gap: msgspec.Raw = _NULL
     evidence: msgspec.Raw = msgspec.Raw(b"{}")
     budget: int = 0

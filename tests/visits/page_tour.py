@@ -31,6 +31,7 @@ from tests.visits.virtual_time import MINUTE, SkippingLoop, rest, wait
 OBSTACLES = {
     SaleState.REPLUG: Reason.REPLUG,
     SaleState.BEHIND: Reason.QUICKER,
+    SaleState.ASKS_FOR_CAR: Reason.USED_CABLE,
     SaleState.OBSTRUCTED: Reason.OUT_OF_ORDER,
     SaleState.PAUSED: Reason.CAR_IDLE,
     SaleState.UNMETERED: Reason.METER_STOPPED,
@@ -134,7 +135,8 @@ async def _charging(gallery, site):
     for state in LIKE_CHARGING:
         await gallery.keep_sale(phone, state)
     for state, obstacle in OBSTACLES.items():
-        await gallery.keep_sale(phone, state, obstacle=obstacle)
+        asks = obstacle in {Reason.QUICKER, Reason.USED_CABLE}
+        await gallery.keep_sale(phone, state, obstacle=obstacle, asks_for_car=asks)
 
     await driver.press("Stop")
     await until_state(phone, "paid")
@@ -173,6 +175,10 @@ async def _links(gallery, driver):
             await gallery.keep(phone, f"/card/{driver.code}", state=state, card=card)
 
     await driver.press("Keep it")
+    await gallery.keep(phone)
+    address, fields = phone.button("Save")
+    await gallery.keep(phone, address, fields | {"limit": "1,000"}, name="refused")
+    await driver.press("Save")
     await gallery.keep(phone)
     await driver.press("Remove it")
     await gallery.keep(phone)

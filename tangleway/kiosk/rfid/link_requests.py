@@ -25,6 +25,8 @@ class LinkEnding(Enum):
     DECLINED = auto()
     """Its visitor has said that the id is somebody else's."""
     SEVERAL_IDS = auto()
+    MEMBERS_ID = auto()
+    """The id is in the members' file, so the member's account would pay instead of the link."""
 
 
 class LinkRequest(msgspec.Struct, kw_only=True):
@@ -98,6 +100,11 @@ class LinkRequests:
                 each.until_us = self._expiry_us()
             elif each.id_hash != id_hash:
                 each.ending = LinkEnding.SEVERAL_IDS
+
+    def refuse_members_id(self, requests: Collection[LinkRequest]) -> None:
+        """End open requests whose id is a member's."""
+        for each in requests:
+            each.ending = each.ending or LinkEnding.MEMBERS_ID
 
     def _expiry_us(self) -> int:
         return self._clock.now_us() + int(LINK_S * US_PER_S)

@@ -200,7 +200,7 @@ class LinkedIds:
             linked = await self._notes.get(request.id_hash) or LinkedId(payers=())
             details = msgspec.structs.replace(
                 linked.details_of(payer),
-                name=" ".join(name.split())[:NAME_LENGTH_MAX] or linked.details_of(payer).name,
+                name=_tidied(name) or linked.details_of(payer).name,
                 linked_us=now_us,
                 outlet=f"{seller}/{place}",
             )
@@ -228,6 +228,19 @@ class LinkedIds:
             linked = await self._notes.get(id_hash)
             if linked is not None and payer in linked.payers:
                 await self._notes.set(id_hash, linked.renewed(payer, self._clock.now_us()))
+
+    async def change(self, payer: str, id_hash: str, *, name: str, daily_limit: int) -> None:
+        """Give a link of a prepaid card another name and limit. [base units]"""
+        async with self._one_at_a_time:
+            linked = await self._notes.get(id_hash)
+            if linked is not None and payer in linked.payers:
+                details = msgspec.structs.replace(linked.details_of(payer), name=_tidied(name))
+                changed = msgspec.structs.replace(
+                    linked,
+                    limits=linked.limits | {payer: daily_limit},
+                    details=linked.details | {payer: details},
+                )
+                await self._notes.set(id_hash, changed)
 
     async def unlink(self, payer: str, *, only: str) -> None:
         """Unlink an id from a prepaid card; its links to other cards stay.
@@ -265,13 +278,17 @@ class LinkedIds:
 
     async def allowances(self, id_hash: str) -> dict[str, int]:
         """Return the rest of today's limit for each valid link, by payer, the oldest link first."""
-        on_account = await self.members(id_hash) if self.members else {}
+        on_account = await self.on_account(id_hash)
         if any(on_account.values()) or (linked := await self._notes.get(id_hash)) is None:
             return on_account
         return {
             payer: max(0, linked.limits[payer] - sum(self._spent(id_hash, linked, payer).values()))
             for payer in linked.valid_payers(self._clock.now_us())
         }
+
+    async def on_account(self, id_hash: str) -> dict[str, int]:
+        """Return the member with an id as a payer, with the rest of the limit; else nothing."""
+        return await self.members(id_hash) if self.members else {}
 
     async def expired_link(self, id_hash: str) -> LinkedId | None:
         """Return the entry of an id whose links have all expired; None for any other id."""
@@ -302,3 +319,7 @@ class LinkedIds:
         """Return how many local midnights have passed since a sale began."""
         zone = self.zone or sale.zone
         return (local_date(self._clock.now_us(), zone) - local_date(sale.began_us, zone)).days
+
+
+def _tidied(name: str) -> str:
+    return " ".join(name.split())[:NAME_LENGTH_MAX]

@@ -40,5 +40,4 @@ async def record_proof(journal: Journal, live: LiveSale, *, at_us: int) -> None:
 
 
 def _is_running_charge(live: LiveSale) -> bool:
-    is_loaded = hasattr(live, "purchases")
-    return is_loaded and live.sale.quote.service is Service.CHARGE and not live.sale.ended_us
+    return live.is_loaded and live.sale.quote.service is Service.CHARGE and not live.sale.ended_us

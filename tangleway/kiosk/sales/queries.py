@@ -313,6 +313,20 @@ class SaleQueries:
         ]
         return next(iter(users if sale.charged_until_us else users + interrupted), None)
 
+    def charged_meanwhile(self, live: LiveSale) -> ChargeSale | None:
+        """Return another payer's charge that has used a purchase's outlet since its payment.
+
+        A purchase during or after a gap of that charge is a second driver's, so it does not count.
+        """
+        sale = live.charge
+        last = self._last_charge(sale.quote)
+        if last is None or last.payer == sale.payer or last.charged_until_us <= sale.began_us:
+            return None
+        running = self._live.get(last.number)
+        gap = last.gap if running is None or not running.is_loaded else running.gap
+        is_second_driver = gap is not None and not gap.is_proved and gap.from_us <= sale.began_us
+        return None if is_second_driver else last
+
     def needs_cable(self, quote: ShownPrice) -> bool:
         """Return whether an outlet is only bought for a car that is already plugged in.
 

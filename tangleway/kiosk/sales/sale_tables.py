@@ -86,6 +86,7 @@ class ChargeRow(_Row, table=True):
     cable_from_us: int
     cable_by_us: int
     plug_in: int
+    is_takeover_confirmed: bool
     budget: int
     charged_until_us: int
     stopped_us: int

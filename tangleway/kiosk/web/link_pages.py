@@ -6,8 +6,10 @@ browser cannot change.
 
 import re
 from collections import Counter
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime
+from decimal import Decimal
 from typing import NamedTuple
 from urllib.parse import urlencode
 
@@ -15,7 +17,7 @@ import msgspec
 from aiohttp import web
 from msgspec.structs import replace
 
-from ledger_core import Currency, InputError
+from ledger_core import TOKEN, Currency, InputError
 from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.cards.status import CardStatus, summary_of
@@ -24,6 +26,7 @@ from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import FORM_US, ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.rfid.linked_ids import NAME_LENGTH_MAX, LinkDetails, LinkedId, LinkedIds
+from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US
 from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import PageLayout, page_address
@@ -48,7 +51,7 @@ class LinkForm(msgspec.Struct, frozen=True):
 
 
 class ChangeLinksForm(msgspec.Struct, frozen=True):
-    """The content of the buttons that renew or remove links; they need no card on the phone."""
+    """The content of the buttons that change or remove links; they need no card on the phone."""
 
     card: str
     id_hashes: tuple[str, ...]
@@ -70,12 +73,23 @@ class ShownLink(NamedTuple):
     expires: datetime
     has_expired: bool
     has_other_payers: bool
+    is_members: bool
+    """Whether staff have put the id into the members' file since it was linked."""
     seal: str
     """A sealed `ChangeLinksForm` for this link."""
     seal_of_all: str = ""
     """The same for all links of its prepaid card."""
     refusal: Reason | None = None
     """Why its prepaid card pays nothing, if so."""
+
+    @property
+    def typed_limit(self) -> str:
+        """The daily limit as a visitor would type it."""
+        return f"{Decimal(self.daily_limit) / TOKEN:f}"
+
+    @property
+    def name_length_max(self) -> int:
+        return NAME_LENGTH_MAX
 
     @property
     def code(self) -> str:
@@ -191,15 +205,16 @@ class LinkPages:
         summary = await summary_of(card, self._cards, self._kiosk)
         form = ChangeLinksForm(card, tuple(links), self._expiry_us())
         seal_of_all = self._seal.close(form, phone_of(request))
-        shown = [
-            self._shown(replace(form, id_hashes=(id_hash,)), each, request)._replace(
-                refusal=None if summary.is_active else summary.refusal, seal_of_all=seal_of_all
-            )
-            for id_hash, each in links.items()
-        ]
+        refusal = None if summary.is_active else summary.refusal
+        shown = []
+        for id_hash, each in links.items():
+            link = await self._shown(replace(form, id_hashes=(id_hash,)), each, request)
+            shown.append(link._replace(refusal=refusal, seal_of_all=seal_of_all))
         return sorted(shown, key=lambda each: each.details.linked_us)
 
-    def _shown(self, form: ChangeLinksForm, link: LinkedId, request: web.Request) -> ShownLink:
+    async def _shown(
+        self, form: ChangeLinksForm, link: LinkedId, request: web.Request
+    ) -> ShownLink:
         now_us = self._kiosk.now_us()
         (id_hash,) = form.id_hashes
         sales = self._ids.spending(id_hash, link, form.card)
@@ -222,38 +237,72 @@ class LinkPages:
             expires=datetime.fromtimestamp(expires_us / US_PER_S, self._ids.zone),
             has_expired=expires_us <= now_us,
             has_other_payers=bool(set(link.valid_payers(now_us)) - {form.card}),
+            is_members=bool(await self._ids.on_account(id_hash)),
             seal=self._seal.close(form, phone_of(request)),
         )
 
     async def _change_links(self, request: web.Request) -> web.Response:
         """Do what a button below a link asks for, and lead to the page that shows the result.
 
-        The button is `renew`, `remove`, which only asks, or `confirm`, which removes.
+        The button `remove` only asks. `confirm` removes and stops the links' charges, and `finish`
+        removes and lets them go on. The others are `renew` and `save`.
         """
         fields = await request.post()
-        button = next((each for each in ("renew", "confirm") if each in fields), "remove")
+        buttons = ("renew", "save", "confirm", "finish")
+        button = next((each for each in buttons if each in fields), "remove")
         sealed = str(fields.get(button, ""))
-        if (form := self._opened(request, sealed)) is not None:
-            for id_hash in form.id_hashes:
-                if button == "renew":
-                    await self._ids.renew(form.card, id_hash)
-                elif button == "confirm":
-                    await self._ids.unlink(form.card, only=id_hash)
-        query = {"seal" if button == "renew" else "remove": sealed}
-        raise web.HTTPSeeOther(f"/links?{urlencode(query)}")
+        form = self._opened(request, sealed)
+        if form is not None and button == "save":
+            try:
+                await self._save(form, fields)
+            except ReservationDeclinedError as error:
+                typed = {name: str(fields.get(name, "")) for name in ("name", "limit")}
+                refused = {"id_hashes": form.id_hashes, **typed}
+                return await self._list_page(request, form, notice=error, refused_change=refused)
+        elif form is not None and button != "remove":
+            await self._renew_or_remove(form, button)
+        parameter = {"renew": "seal", "save": "saved"}.get(button, "remove")
+        raise web.HTTPSeeOther(f"/links?{urlencode({parameter: sealed})}")
+
+    async def _save(self, form: ChangeLinksForm, fields: Mapping[str, object]) -> None:
+        limit = parse_limit(str(fields.get("limit", "")), self._kiosk.currency)
+        name = str(fields.get("name", ""))
+        for id_hash in form.id_hashes:
+            await self._ids.change(form.card, id_hash, name=name, daily_limit=limit)
+
+    async def _renew_or_remove(self, form: ChangeLinksForm, button: str) -> None:
+        for id_hash in form.id_hashes:
+            if button == "renew":
+                await self._ids.renew(form.card, id_hash)
+            else:
+                await self._ids.unlink(form.card, only=id_hash)
+        if button == "confirm":
+            for live in await self._charges_of(form):
+                live.stop()
+
+    async def _charges_of(self, form: ChangeLinksForm) -> list[LiveSale]:
+        """Return the charges that a form's ids have begun on its card, unless they are ending."""
+        running = [live for each in form.id_hashes for live in self._kiosk.sales.running_for(each)]
+        payers = {form.card, *await self._cards.joined_to(form.card)} if running else set()
+        return [live for live in running if live.sale.payer in payers and not live.is_ending]
 
     async def _show_links(self, request: web.Request) -> web.Response:
         """List a card's links; with `remove`, ask about some of them, or say that they are gone."""
-        sealed = request.query.get("remove") or request.query.get("seal", "")
+        query = request.query
+        sealed = query.get("remove") or query.get("saved") or query.get("seal", "")
         if (form := self._opened(request, sealed)) is None:
             return self._layout.render(
                 request, "card_search", seller="", notice=Reason.OLD_SCAN, account_address=""
             )
+        return await self._list_page(request, form)
 
+    async def _list_page(
+        self, request: web.Request, form: ChangeLinksForm, **refused: object
+    ) -> web.Response:
         links = await self.links_of(request, form.card)
-        state = LinkListState.LISTED
+        meant = [each for each in links if each.id_hash in form.id_hashes]
+        state = LinkListState.SAVED if meant and "saved" in request.query else LinkListState.LISTED
         if "remove" in request.query:
-            meant = [each for each in links if each.id_hash in form.id_hashes]
             state = LinkListState.ASKING if meant else LinkListState.REMOVED
             links = meant or links
         return self._layout.render(
@@ -261,8 +310,10 @@ class LinkPages:
             "link_list",
             state=state,
             links=links,
-            seal=sealed,
+            seal=self._seal.close(form, phone_of(request)),
             codes=[each[:CODE_DIGITS].upper() for each in form.id_hashes],
+            charges=[live.sale for live in await self._charges_of(form)],
+            **refused,
         )
 
     def _opened(self, request: web.Request, sealed: str) -> ChangeLinksForm | None:

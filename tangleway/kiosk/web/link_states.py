@@ -18,6 +18,7 @@ class LinkState(StrEnum):
     LINKED = "link-linked"
     DECLINED = "link-declined"
     SEVERAL_IDS = "link-several-ids"
+    MEMBERS_ID = "link-members-id"
     EXPIRED = "link-expired"
     IDLE = "link-idle"
     """Nothing was asked lately, or a restart has ended the request."""
@@ -27,6 +28,7 @@ class LinkListState(StrEnum):
     """What has become of a button below a link."""
 
     LISTED = "links-listed"
+    SAVED = "links-saved"
     ASKING = "links-asking"
     """The visitor still has to confirm the removal."""
     REMOVED = "links-removed"
@@ -48,6 +50,7 @@ def link_state(
         endings = {
             LinkEnding.DECLINED: LinkState.DECLINED,
             LinkEnding.SEVERAL_IDS: LinkState.SEVERAL_IDS,
+            LinkEnding.MEMBERS_ID: LinkState.MEMBERS_ID,
             None: LinkState.EXPIRED,
         }
         return endings[request.ending], ""

@@ -230,6 +230,7 @@ class SalePages:
             "rate": present_rate(tariff, now_us, words) if tariff else "",
             "rate_at_start": present_rate(tariff, start_us, words) if tariff and start_us else "",
             "obstacle": None if live is None else live.obstacle,
+            "asks_for_car": live is not None and live.needs_takeover_confirmation,
             "entry_refusal": None if live is None else live.entry_refusal,
             "has_charged": live is not None and live.is_charging.is_set(),
             "is_cable_hidden": live is not None and is_cable_hidden(live, now_us),
@@ -252,7 +253,8 @@ class SalePages:
         """Do what a button on a sale's page asks for.
 
         The field `do` is `again` (open the exit once more), `left` (the car has left), `inside`
-        (it has not), `now` (charge at once) or `stop`, which ends a charge or pays for a stay.
+        (it has not), `now` (charge at once), `mine` (take over another purchase's cable) or `stop`,
+        which ends a charge or pays for a stay.
         """
         sale = await self._sale_in_form(request)
         fields = await request.post()
@@ -271,6 +273,8 @@ class SalePages:
                 live.stop()
             elif action == "now":
                 await self._kiosk.charge_now(live)
+            elif action == "mine":
+                await self._kiosk.confirm_takeover(live)
         elif action == "left":
             with suppress(TanglewayError):  # The sale's page says why.
                 await self._kiosk.confirm_left(sale, client=client)

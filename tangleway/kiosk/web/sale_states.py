@@ -32,6 +32,8 @@ class SaleState(StrEnum):
     REPLUG = "replug"
     BEHIND = "behind"
     """Another payer was quicker at the outlet."""
+    ASKS_FOR_CAR = "asks-for-car"
+    """That payer's charge has ended, and its cable is still in."""
     WAITS_FOR_POWER = "waits-for-power"
     WAITS_FOR_PRICE = "waits-for-price"
     WAITS_FOR_SUN = "waits-for-sun"
@@ -89,6 +91,7 @@ HEADLINES = {
     SaleState.CABLE_OUT: translatable("Plug in again"),
     SaleState.REPLUG: translatable("Plug in again"),
     SaleState.BEHIND: translatable("Waiting"),
+    SaleState.ASKS_FOR_CAR: translatable("Is this your car?"),
     SaleState.WAITS_FOR_POWER: translatable("Waiting"),
     SaleState.WAITS_FOR_PRICE: translatable("Starts at about %(time)s"),
     SaleState.WAITS_FOR_SUN: translatable("Waiting for the sun"),
@@ -129,6 +132,7 @@ _BY_OBSTACLE: dict[Reason | None, SaleState] = {
     Reason.CHARGER_OFFLINE: SaleState.CHARGER_SILENT,
     Reason.REPLUG: SaleState.REPLUG,
     Reason.QUICKER: SaleState.BEHIND,
+    Reason.USED_CABLE: SaleState.ASKS_FOR_CAR,
 }
 
 

@@ -67,12 +67,15 @@ async def test_car_that_has_charged_must_be_plugged_in_again_before_autocharge_r
         await until_paying(at, owner)
 
 
-async def test_rfid_tap_before_plug_in_is_refused_even_while_someone_waits_to_link_a_tag(
+async def test_requests_from_far_away_do_not_keep_an_rfid_card_from_stopping_its_charge(
     town: Town, shop: Shop
 ) -> None:
-    """The card comes before the cable. The site must know that, to send its id again."""
     async with town_kiosk(town, "mill") as at:
-        readers = await readers_with_links(at, await at.card())
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop)
+        await readers.present(TAP)
+        live = await until_paying(at, owner)
+        await town.clock.sleep(30)
         readers.ids.request_link(await at.card(), **LEFT, daily_limit=1)
-        with pytest.raises(RefusedError, match="no car was plugged in"):
-            await readers.present(replace(TAP, outlets=()))
+        await readers.present(replace(TAP, outlets=()))
+        assert live.is_stopped.is_set()

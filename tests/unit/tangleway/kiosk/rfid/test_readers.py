@@ -53,25 +53,27 @@ async def test_finished_car_at_the_next_outlet_does_not_block_an_rfid_payment(
 async def test_linked_id_starts_a_charge_despite_another_visitors_link_request(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_car: bool
 ) -> None:
-    """The other visitor asks from far away; a car sends its id only once."""
+    """The other visitor keeps asking from far away. A car sends its id only once."""
     monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     tap, at_left = msgspec.structs.replace(TAP, is_car=is_car), {"seller": "mill", "place": "left"}
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
         readers = CardReaders(at.kiosk, ids)
         await link(ids, readers, owner := await at.card(), tap)
-        ids.request_link(await at.card(), **at_left, daily_limit=1)
-        await readers.present(tap)
+        for _ in range(1 if is_car else 2):
+            assert at.kiosk.sale_at("mill", "left") is None
+            await town.clock.sleep(15)
+            ids.request_link(await at.card(), **at_left, daily_limit=1)
+            await readers.present(tap)
         sale = at.kiosk.sale_at("mill", "left")
         assert sale is not None
         assert sale.payer == owner
         assert (await ids.payer_of(tap.token))[0] == owner
 
 
-async def test_relinking_a_car_to_change_its_daily_limit_also_starts_a_charge(
+async def test_linking_a_car_again_starts_no_charge(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The car sends its id once, for both."""
     monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     car = msgspec.structs.replace(TAP, is_car=True)
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
@@ -79,7 +81,7 @@ async def test_relinking_a_car_to_change_its_daily_limit_also_starts_a_charge(
         readers = CardReaders(at.kiosk, ids)
         await link(ids, readers, owner := await at.card(), car)
         await link(ids, readers, owner, car)
-        assert at.kiosk.sale_at("mill", "left") is not None
+        assert at.kiosk.sale_at("mill", "left") is None
 
 
 async def test_empty_prepaid_card_cannot_link_an_id(town: Town, tmp_path: Path) -> None:

@@ -65,7 +65,7 @@ async def test_submitting_form_actions_that_no_longer_exist_does_not_stop_a_char
         assert not live.is_ending
 
 
-async def test_second_payer_for_an_outlet_starts_charging_when_the_first_one_stops(
+async def test_second_payer_who_has_confirmed_the_car_starts_charging_when_the_first_one_stops(
     town: Town, shop: Shop
 ) -> None:
     async with town_kiosk(town, "mill") as at:
@@ -77,6 +77,7 @@ async def test_second_payer_for_an_outlet_starts_charging_when_the_first_one_sto
         await town.clock.sleep(200)
         assert driver.obstacle is Reason.QUICKER
 
+        await at.kiosk.confirm_takeover(driver)
         stranger.stop()
         await until_charging(at, driver)
 

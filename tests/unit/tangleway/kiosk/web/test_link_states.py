@@ -122,6 +122,19 @@ async def test_badges_are_told_apart_and_removing_one_asks_and_names_it(tmp_path
         ]
 
 
+async def test_limit_and_name_are_changed_on_the_cards_page_without_a_tap(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        await link(town, await town.phone_with(code := await town.card(1_000)), "04A1", name="Van")
+        await (phone := town.phone()).open(f"/card/{code}")
+        assert "This sum is unclear" in await phone.tap("Save", limit="1,000", name="Bus")
+        assert (await town.ids.payer_of("04A1"))[1] == 5 * TOKEN
+
+        page = await phone.tap("Save", limit="7,5")
+        assert "Your change is saved" in page
+        assert "Bus" in page
+        assert (await town.ids.payer_of("04A1"))[1] == 750 * CENT
+
+
 async def test_question_and_confirmation_show_the_daily_limit(tmp_path: Path) -> None:
     async with visited_town(tmp_path, "mill") as town:
         phone = await town.phone_with(await town.card(1_000))
