@@ -42,6 +42,16 @@ class ScenarioStepBegan:
 
 
 @dataclass(frozen=True, slots=True)
+class ClockStarted:
+    """All agents are ready, so the scenario's clock runs."""
+
+    epoch_us: int
+    """The real time of the scenario's first midnight. [µs since 1970]"""
+    begins_s: float
+    """The scenario's beginning, from that midnight. [simulated s]"""
+
+
+@dataclass(frozen=True, slots=True)
 class DatabaseFaultInjected:
     """The scenario stops the database's primary, and its replica takes over."""
 
@@ -118,6 +128,7 @@ class TimeIsUp:
 RunEvent: TypeAlias = (
     ScenarioBegan
     | ScenarioStepBegan
+    | ClockStarted
     | ProcessEvent
     | ProcessFaultInjected
     | DatabaseFaultInjected

@@ -55,8 +55,8 @@ class ScheduledFaults:
     async def strike(self, epoch_us: int) -> None:
         """Carry out all faults in order, each at its time.
 
-        On a busy machine the cars may start after the time of the first fault. Then all faults are
-        delayed by the same time, so that they never happen at once.
+        If a busy machine delays a fault, all further ones are delayed by the same time, so that
+        they never happen at once.
 
         Args:
             epoch_us: Real time of the scenario's midnight. [µs]

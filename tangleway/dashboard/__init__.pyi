@@ -9,6 +9,7 @@ from .observed import (
     Observation as Observation,
     ProcessChanged as ProcessChanged,
     RunBegan as RunBegan,
+    RunClockStarted as RunClockStarted,
     RunEnded as RunEnded,
     RunTotals as RunTotals,
     RunWarning as RunWarning,

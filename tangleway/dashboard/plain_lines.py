@@ -20,6 +20,7 @@ from tangleway.dashboard.observed import (
     RecordsRefused,
     ReportRead,
     RunBegan,
+    RunClockStarted,
     RunEnded,
     RunSale,
     RunTotals,
@@ -93,6 +94,8 @@ def _describe(observation: Observation, model: Model) -> str:
             return f"run: {observation.title} begins with {len(observation.agents)} agents"
         case StepBegan() | RunEnded():
             return f"run: {observation.text}"
+        case RunClockStarted():
+            return "run: the clock starts"
         case ProcessChanged():
             return f"process {observation.name}: {observation.state} {observation.text}".rstrip()
         case _:

@@ -39,10 +39,12 @@ def scenario_bar(model: Model, signs: Signs, *, playback_state: str, columns: in
     run = model.run
     total = sales_total(model)
     state = REPLAY_POSITION.sub("", playback_state)
-    clock = (
+    clock: Line = (
         Span(f"  {run.clock:5}  "),
         Span(f" {state} ", Tone.CHOSEN) if state else Span(f"{run.speed:g}x speed", Tone.DIM),
     )
+    if run.behind_s:
+        clock += (Span(f"  {run.behind_s} s behind", Tone.WARN),)
     totals = [
         Span(f"  {count(total.sales, 'purchase')} "),
         Span(f" {money(total.amount)} ", Tone.STRONG),
@@ -68,7 +70,7 @@ def start_lines(model: Model, signs: Signs, *, columns: int) -> list[Line]:
     """Return how many agents have started, and what the scenario is about."""
     run = model.run
     agents = model.agents.values()
-    online = sum(agent.state(model.now_us) is not SourceState.WAIT for agent in agents)
+    online = sum(it.online or it.state(model.now_us) is not SourceState.WAIT for it in agents)
     lines: list[Line] = [
         gauge(online, len(agents), columns=columns, signs=signs),
         *paragraph(f"{online} of {len(agents)} are online.", columns),

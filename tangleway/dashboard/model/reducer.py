@@ -129,6 +129,7 @@ def advance(model: Model, now_us: int) -> None:
         model.now_us = (passed + 1) * US_PER_S
         end_second(model)
     model.now_us = now_us
+    model.run.follow_epoch(now_us)
 
 
 def _update_source(model: Model, observation: SourceUp | SourceBeat | SourceDown) -> None:

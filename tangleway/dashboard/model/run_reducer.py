@@ -10,11 +10,13 @@ from tangleway.dashboard.model.city import City
 from tangleway.dashboard.model.ledger import Validator
 from tangleway.dashboard.model.logbook import Level
 from tangleway.dashboard.model.model import Model
+from tangleway.dashboard.model.numbers import number, whole
 from tangleway.dashboard.model.run import PROCESSES_KEPT, ShownProcess, ShownRun
 from tangleway.dashboard.model.sessions import new_session
 from tangleway.dashboard.observed import (
     ProcessChanged,
     RunBegan,
+    RunClockStarted,
     RunEnded,
     RunSale,
     RunTotals,
@@ -74,6 +76,14 @@ def apply_run_started(model: Model, began: RunBegan) -> None:
         model.ledger.validators.setdefault(known, Validator(name=known))
 
     model.add_log_line("run", f"{model.run.title} begins")
+
+
+def apply_clock(model: Model, started: RunClockStarted) -> None:
+    """Take the scenario's time from the runner from now on."""
+    model.run.epoch_us = whole(started.epoch_us)
+    model.run.begins_s = number(started.begins_s)
+    model.run.story_s = None
+    model.run.follow_epoch(model.now_us)
 
 
 def apply_step(model: Model, step: StepBegan) -> None:
@@ -158,6 +168,7 @@ def apply_run_ended(model: Model, ended: RunEnded) -> None:
 
 REDUCERS: dict[type, Callable[[Model, Any], None]] = {
     RunBegan: apply_run_started,
+    RunClockStarted: apply_clock,
     StepBegan: apply_step,
     ProcessChanged: apply_process,
     RunSale: apply_sale,
