@@ -9,7 +9,6 @@ from tangleway.runtime.seller_changes import (
     Conditions,
     SellerChange,
     SellerControl,
-    check_change,
     save_change,
 )
 
@@ -25,8 +24,7 @@ async def change_seller(world: EmptyWorld, process: AgentProcess, change: Seller
         with suppress(PowerLostError):  # It has crashed meanwhile, but the change is saved.
             await control.change(change)
     else:
-        check_change(process.settings, change)
-        await save_change(process.journal, change)
+        await save_change(process.journal, process.settings, change)
 
 
 def conditions_of(process: AgentProcess) -> Conditions | None:

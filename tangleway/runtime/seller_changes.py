@@ -2,11 +2,12 @@
 
 A change applies to new offers: an agreed sale keeps its price, and goes on while its seller is
 closed. Only a power limit also applies to running charges. The seller's journal holds the sum of
-all changes, which replaces the settings' values after a restart too.
+all changes, which replaces the settings' values after a restart too, until these are edited.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import suppress
 from typing import NamedTuple, Protocol, Self, runtime_checkable
 
 import msgspec
@@ -37,7 +38,17 @@ class SellerChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
         return msgspec.structs.replace(earlier, **msgspec.to_builtins(self))
 
 
-CHANGE_NOTE = NoteKind("seller change", SellerChange)
+class SavedChange(msgspec.Struct, frozen=True, kw_only=True):
+    """The sum of a seller's changes, and the settings that it has replaced."""
+
+    total: SellerChange = SellerChange()
+    replaced_prices: str = ""
+    """The values in the settings that its price replaces, as JSON."""
+    replaced_limit_w: int | None = None
+    """The limit in the settings. [W]"""
+
+
+CHANGE_NOTE = NoteKind("seller change", SavedChange)
 """Journal key of the sum of a seller's changes."""
 
 
@@ -114,15 +125,65 @@ def check_change(settings: object, change: SellerChange) -> None:
         )
 
 
-async def load_change(journal: Journal) -> SellerChange:
-    """Return the sum of the changes in a seller's journal."""
-    return await JournalNotes(journal, CHANGE_NOTE).get() or SellerChange()
+async def load_change(journal: Journal, settings: object) -> SellerChange:
+    """Return the sum of the changes in a seller's journal.
+
+    A price or a limit whose setting was edited since is deleted, because the edit is newer.
+    """
+    notes = JournalNotes(journal, CHANGE_NOTE)
+    if (saved := await notes.get()) is None:
+        return SellerChange()
+    total = saved.total
+    present = _with_replaced_settings(total, settings)
+    if present.replaced_prices != saved.replaced_prices:
+        total = msgspec.structs.replace(total, price=None)
+    if present.replaced_limit_w != saved.replaced_limit_w:
+        total = msgspec.structs.replace(total, limit_w=None)
+    if total != saved.total:
+        await notes.set("", _with_replaced_settings(total, settings))
+    return total
 
 
-async def save_change(journal: Journal, change: SellerChange) -> None:
-    """Add a change to a seller's journal. A stopped seller applies it when it starts."""
-    total = change.after(await load_change(journal))
-    await JournalNotes(journal, CHANGE_NOTE).set("", total)
+async def save_change(journal: Journal, settings: object, change: SellerChange) -> None:
+    """Add a change to a seller's journal. A stopped seller applies it when it starts.
+
+    Raises:
+        InputError: A seller with these settings cannot make the change.
+    """
+    check_change(settings, change)
+    total = change.after(await load_change(journal, settings))
+    await JournalNotes(journal, CHANGE_NOTE).set("", _with_replaced_settings(total, settings))
+
+
+def _with_replaced_settings(total: SellerChange, settings: object) -> SavedChange:
+    prices = ""
+    if total.price is not None and isinstance(settings, SupportsPrice):
+        with suppress(ValueError):  # They no longer allow a price, so they replace none.
+            replaced = _replaced_values(settings, settings.with_price(total.price))
+            prices = msgspec.json.encode(list(replaced)).decode()
+    limit_w = settings.limit_w_max if isinstance(settings, SupportsLimit) else None
+    return SavedChange(total=total, replaced_prices=prices, replaced_limit_w=limit_w)
+
+
+def _replaced_values(old: object, new: object) -> Iterator[object]:
+    """Yield the innermost values of some settings that differ in a changed copy."""
+    if old is new:
+        return
+    old_parts = _parts(old)
+    new_parts = _parts(new)
+    if old_parts and len(old_parts) == len(new_parts):
+        for pair in zip(old_parts, new_parts, strict=True):
+            yield from _replaced_values(*pair)
+    elif old != new:
+        yield old
+
+
+def _parts(value: object) -> tuple[object, ...]:
+    if isinstance(value, msgspec.Struct):
+        return msgspec.structs.astuple(value)
+    if isinstance(value, Mapping):
+        return tuple(value.values())
+    return value if isinstance(value, tuple) else ()
 
 
 class _Attached(NamedTuple):
@@ -143,17 +204,12 @@ class SellerControl:
         self._lock = asyncio.Lock()
 
     async def attach(self, seller: object, settings: AgentSettings, journal: Journal) -> None:
-        """Take control of a seller before it sells, and apply the changes of its earlier runs.
-
-        Raises:
-            InputError: The settings were edited, and no longer allow a saved change.
-        """
+        """Take control of a seller before it sells, and apply the changes of its earlier runs."""
         is_changeable = isinstance(seller, SupportsChanges) and isinstance(settings, SupportsPrice)
         if self._attached is not None or not is_changeable:
             return
         assert isinstance(seller, SupportsChanges)
-        self.total = await load_change(journal)
-        check_change(settings, self.total)
+        self.total = await load_change(journal, settings)
         await seller.apply_change(self.total)
         self._attached = _Attached(seller, settings, journal)
 
@@ -167,9 +223,8 @@ class SellerControl:
         if self._attached is None:
             raise InputError("this agent is not selling: change it once it has started")
         seller, settings, journal = self._attached
-        check_change(settings, change)
         async with self._lock:
-            await save_change(journal, change)
+            await save_change(journal, settings, change)
             self.total = change.after(self.total)
             await seller.apply_change(change)
             for listener in self.listeners:
