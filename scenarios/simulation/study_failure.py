@@ -18,18 +18,15 @@ from msgspec.structs import replace
 from charger_agent.agent import ChargerAgent
 from ledger_core.units import S_PER_DAY
 from parking_agent.agent import ParkingAgent
+from scenarios.run.change_rules import are_holds_outlasted
 from scenarios.schema.programs import CAR_PARK, CHARGER
 from scenarios.simulation.agent_process import AgentProcess
-from scenarios.simulation.client import NODE
-from tangleway.negotiation import SERVICES, Performative
+from tangleway.negotiation import Performative
 from tangleway.runtime.errors import ConnectionClosedError
 from vehicle_agent.simulated.agent import VehicleAgent
 
 FAILURE_MAX_S = S_PER_DAY
 """The longest failure that costs a study's sites no signed payment. [simulated s]"""
-
-PAID_AT_ONCE = frozenset(each.seller for name, each in SERVICES.items() if not name.on_hold)
-"""The roles of sellers that need no holds."""
 
 VOUCHER_WAIT_S = 0.05
 """The longest wait for the vouchers that answer the last bills. [real s]"""
@@ -55,9 +52,9 @@ def sellers_outlasted(sellers: Iterable[AgentProcess], whom: str, lasts_s: float
     return [
         seller.name
         for seller in sellers
-        if whom in (NODE, seller.name)
-        and lasts_s > seller.settings.ledger.outage_s
-        and seller.agent.kind.name not in PAID_AT_ONCE
+        if are_holds_outlasted(
+            seller.agent, whom, lasts_s=lasts_s, outage_s=seller.settings.ledger.outage_s
+        )
     ]
 
 
