@@ -40,6 +40,18 @@ class MadeChange(msgspec.Struct, frozen=True, kw_only=True):
         return f"{self.name} {' and '.join(parts)}"
 
 
+def change_sentence(change: ChangeTable, scenario: Scenario) -> str:
+    """Return a change in words, with one sentence for all the cars that it adds."""
+    if change.add is not None and change.add.count > 1:
+        return f"{change.add.count} cars join the town"
+    return next(made_changes([change], scenario)).sentence
+
+
+def changed_name(change: ChangeTable) -> str:
+    """Return the name of what a change concerns."""
+    return (change.set or change.fail or "") if change.add is None else change.add.name
+
+
 def made_changes(changes: Iterable[ChangeTable], scenario: Scenario) -> Iterator[MadeChange]:
     """Yield the changes of a scenario, with one for each added car."""
     for change in changes:

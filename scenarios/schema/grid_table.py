@@ -35,24 +35,25 @@ class GridTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields
     """The names of the charging sites; by default all."""
 
     def __post_init__(self) -> None:
-        if not self._powers_w or MINUTES_A_DAY % len(self._powers_w):
+        if not self.powers_w or MINUTES_A_DAY % len(self.powers_w):
             raise ValueError(
-                f"limit_w has {len(self._powers_w)} values, which do not divide a day into whole"
+                f"limit_w has {len(self.powers_w)} values, which do not divide a day into whole"
                 " minutes: give one for each hour or quarter hour"
             )
 
     @property
-    def _powers_w(self) -> tuple[int, ...]:
+    def powers_w(self) -> tuple[int, ...]:
+        """The limit in equal parts of a day. [W]"""
         return (self.limit_w,) if isinstance(self.limit_w, int) else self.limit_w
 
     @property
     def step_s(self) -> float:
         """How long each value lasts; infinite if there is only one. [simulated s]"""
-        return S_PER_DAY / len(self._powers_w) if self._powers_w[1:] else math.inf
+        return S_PER_DAY / len(self.powers_w) if self.powers_w[1:] else math.inf
 
     def power_w(self, at_s: float) -> int:
         """Return the limit at a time after the scenario's first midnight. [W, simulated s]"""
-        return self._powers_w[int(at_s % S_PER_DAY // self.step_s)]
+        return self.powers_w[int(at_s % S_PER_DAY // self.step_s)]
 
     def mean_w(self, from_s: float, lasts_s: float) -> int:
         """Return the mean limit in a period, of which a day counts at most. [W, simulated s]"""

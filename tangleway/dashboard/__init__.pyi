@@ -5,6 +5,7 @@ from .drawing.streets import (
 from .observed import (
     AgentNews as AgentNews,
     AlarmRaised as AlarmRaised,
+    ChangeMade as ChangeMade,
     MapPoint as MapPoint,
     Observation as Observation,
     ProcessChanged as ProcessChanged,

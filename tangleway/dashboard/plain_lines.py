@@ -9,12 +9,15 @@ from tangleway.dashboard.observed import (
     AgentNews,
     AgentStateSeen,
     AlarmRaised,
+    ChangeMade,
     CheckpointSigned,
     EventsLost,
+    GridDeclared,
     LedgerState,
     MetricsReported,
     Observation,
     ProcessChanged,
+    QuarterMetered,
     RecordsAccepted,
     RecordsFinal,
     RecordsRefused,
@@ -25,6 +28,7 @@ from tangleway.dashboard.observed import (
     RunSale,
     RunTotals,
     RunWarning,
+    SimulationRead,
     SourceBeat,
     SourceDown,
     SourceUp,
@@ -92,14 +96,27 @@ def _describe(observation: Observation, model: Model) -> str:
             return f"warning: {observation.agent}: {observation.about}: {observation.text}"
         case RunBegan():
             return f"run: {observation.title} begins with {len(observation.agents)} agents"
-        case StepBegan() | RunEnded():
+        case StepBegan() | ChangeMade() | RunEnded():
             return f"run: {observation.text}"
+        case SimulationRead() | QuarterMetered() | GridDeclared():
+            return _describe_simulation(observation)
         case RunClockStarted():
             return "run: the clock starts"
         case ProcessChanged():
             return f"process {observation.name}: {observation.state} {observation.text}".rstrip()
         case _:
             return _describe_ledger(observation, model)
+
+
+def _describe_simulation(seen: SimulationRead | QuarterMetered | GridDeclared) -> str:
+    match seen:
+        case SimulationRead():
+            return f"run: {count(len(seen.silent), 'agent')} not running"
+        case QuarterMetered():
+            load_w = sum(power_w for power_w, _, _ in seen.sites.values())
+            return f"run: the sites have drawn {load_w} W in the last quarter hour"
+        case GridDeclared():
+            return f"run: {', '.join(seen.sites)} share a limit"
 
 
 def _describe_agent(seen: AdvertSeen | AgentStateSeen | AgentNews) -> str:

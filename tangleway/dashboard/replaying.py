@@ -6,6 +6,7 @@ from ledger_core.units import US_PER_S
 from tangleway.dashboard.model import Model, advance, take
 from tangleway.dashboard.observed import Observation
 from tangleway.dashboard.recording import Recording
+from tangleway.dashboard.steering import RECORDED
 from tangleway.runtime import Clock, physics_s
 
 SPEEDS = (0.25, 0.5, 1.0, 2.0, 4.0, 10.0, 30.0, 60.0)
@@ -19,6 +20,8 @@ class ReplayViewer:
         recording: The recording, played from its beginning.
         clock: The clock for the playback.
     """
+
+    steering = RECORDED
 
     def __init__(self, recording: Recording, *, clock: Clock) -> None:
         self._recording = recording

@@ -49,8 +49,6 @@ class RunWindowApp(DashboardApp):
         Binding("ctrl+c", "stop_run", "Stop", key_display="^c", priority=True),
     ]
 
-    ONLY_IN_REPLAY = "A live run keeps its --speed. At its end, r replays it at any speed."
-
     _runner = os.getppid()
     _is_touched = False
     """Whether a key was pressed after the end of the run."""
@@ -93,12 +91,6 @@ class RunWindowApp(DashboardApp):
             os.kill(process.process_id, signal.SIGKILL)
         if self.pane is not overview:  # which tells it anyway
             self.notify(f"{name} is killed (kill -9). It restarts and continues from its journal.")
-
-    def action_pause(self) -> None:
-        """Pause a replay, or freeze the screen of a live run."""
-        super().action_pause()
-        if self.viewer.is_paused and not self.can_replay:
-            self.notify("Only the screen stands still. The replay at the end can really pause.")
 
     async def action_replay(self) -> None:
         """Play the finished run again, from its recording."""

@@ -11,6 +11,7 @@ from typing import Protocol
 
 from ledger_core import InputError
 from tangleway.dashboard.model import Model, advance
+from tangleway.dashboard.steering import LIVE_DATA, Ability, Unsteered
 from tangleway.runtime import Clock, physics_s
 
 SPEEDS = (1.0, 5.0, 15.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1800.0, math.inf)
@@ -67,6 +68,10 @@ class TownViewer:
         finish: Checks the town once it has ended, which adds the result to its model.
         speed: Simulated seconds in a real second; infinite for as fast as possible.
     """
+
+    steering = Unsteered(
+        {each: LIVE_DATA.refusal(each) for each in (Ability.SEEK, Ability.CHANGE, Ability.SAVE)}
+    )
 
     is_paused = False
     """The display is never frozen: a pause stops the town itself."""

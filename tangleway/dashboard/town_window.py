@@ -37,8 +37,6 @@ class TownApp(DashboardApp):
         Binding("ctrl+c", "interrupt", "Stop", show=False, priority=True),
     ]
 
-    ONLY_IN_REPLAY = "A town only goes forwards. To go back, add --record FILE and replay it."
-
     OWN_HELP: ClassVar[dict[str, str]] = {
         "Time": "Space pauses the town   . steps 1 min   ( ) slower, faster",
         "Replay": "",

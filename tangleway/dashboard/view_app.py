@@ -15,6 +15,7 @@ from textual.binding import Binding, BindingType
 from ledger_core import TOKENS, TanglewayError, use_currency
 from tangleway.dashboard.export import write_view
 from tangleway.dashboard.screens.pane import Pane
+from tangleway.dashboard.steering import Ability
 from tangleway.dashboard.viewer import OpeningViewer, Viewer
 
 WINDOWS_S = (60, 300, 900)
@@ -49,8 +50,6 @@ class ViewApp(App[int]):
         Binding("t", "window", "Time", show=False),
         Binding("e", "export", "Export", show=False),
     ]
-
-    ONLY_IN_REPLAY: ClassVar[str] = "only a recording can be rewound: open one with --replay FILE"
 
     def __init__(
         self,
@@ -106,6 +105,8 @@ class ViewApp(App[int]):
         """
         self.viewer.toggle_pause()
         self.update_view()
+        if self.viewer.is_paused:
+            self.is_refused(Ability.PAUSE)
 
     def action_seek(self, seconds: int) -> None:
         """Move to another time in a recording.
@@ -116,7 +117,15 @@ class ViewApp(App[int]):
 
     def action_hurry(self, steps: int) -> None:
         """Play a recording faster, or slower."""
-        self._finish_seek(is_done=self.viewer.hurry(steps))
+        if not self.is_refused(Ability.SPEED):
+            self.viewer.hurry(steps)
+            self.update_view()
+
+    def is_refused(self, ability: Ability) -> bool:
+        """Return whether the viewer cannot do something now; if so, tell the user why."""
+        if reason := self.viewer.steering.refusal(ability):
+            self.notify(reason, markup=False)
+        return bool(reason)
 
     def action_window(self) -> None:
         """Switch the charts to the next longer range; after the longest comes the shortest."""
@@ -195,4 +204,4 @@ class ViewApp(App[int]):
         if is_done:
             self.update_view()
         else:
-            self.notify(self.ONLY_IN_REPLAY)
+            self.is_refused(Ability.SEEK)

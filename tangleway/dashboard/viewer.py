@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from tangleway.dashboard.model import Model, new_model
+from tangleway.dashboard.steering import OPENING, Steering
 
 
 class Viewer(Protocol):
@@ -26,6 +27,10 @@ class Viewer(Protocol):
     @property
     def playback_state(self) -> str:
         """The playback state for the status bar; empty for live data."""
+
+    @property
+    def steering(self) -> Steering:
+        """What the user can do to the time and the town."""
 
     def tick(self) -> None:
         """Advance the model to the current time."""
@@ -70,6 +75,7 @@ class OpeningViewer:
 
     is_paused = False
     playback_state = ""
+    steering = OPENING
 
     def __init__(self, opening: Callable[[], Viewer]) -> None:
         self._opening = opening

@@ -32,7 +32,9 @@ CARS = {f"driver{number}": f"M-AB {100 + number}" for number in range(10)}
 SELLERS = ("bridge", "square", "mill")
 
 ONLY_FOR_STAFF = {
-    "seller": {"charge_percent", "outlets_wh", "owed", "promised", "warnings", "story_s"},
+    "seller": {
+        *("charge_percent", "conditions", "outlets_wh", "owed", "promised", "warnings", "story_s")
+    },
     **dict.fromkeys(("session", "said", "receipt", "debts")),
 }
 """The published fields that are encrypted, by the kind of message; None for all of a kind."""

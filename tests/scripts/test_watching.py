@@ -11,6 +11,7 @@ from tangleway.dashboard import town_window
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.replaying import ReplayViewer
 from tangleway.dashboard.screens.help import HelpScreen
+from tangleway.dashboard.steering import Ability
 from tangleway.dashboard.town_viewer import TownViewer
 from tangleway.dashboard.town_window import INTERRUPTED, TownApp
 from tangleway.runtime import SystemClock
@@ -54,7 +55,9 @@ async def test_steps_move_the_town_by_exact_minutes_and_never_backwards(town):
         await pilot.press("[", "3")
         await shows(app, "08:12  ledger")
         assert town.time_s == 12 * 60
-        assert [each.message for each in app._notifications] == [TownApp.ONLY_IN_REPLAY]
+        assert [each.message for each in app._notifications] == [
+            app.viewer.steering.refusal(Ability.SEEK)
+        ]
 
 
 def test_clock_of_an_idle_town_is_the_towns_own():

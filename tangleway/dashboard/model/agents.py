@@ -113,7 +113,13 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     passages: int = 0
     """Number of cars that have passed a gate."""
     queue: int = 0
-    """Number of cars that wait at a scenario's toll gate."""
+    """Number of cars that wait at a gate, or for a free place."""
+    price: int | None = None
+    """The price of a kWh, an hour, a crossing or an item now; None if unknown. [base units]"""
+    own_limit_w: float | None = None
+    """The most that a charging site's outlets may draw; None if it is unknown. [W]"""
+    is_closed: bool = False
+    """Whether a scenario's change has closed the seller."""
     paid: int = 0
     """What the agent has paid: in a run by its totals, else in observed sessions. [base units]"""
     earned: int = 0
@@ -266,6 +272,12 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         self.fault_reasons = _parse_faults(fields.get("faults"))
         self.faults = len(self.fault_reasons)
         self.open_alerts = alerts_in(fields)
+        conditions = _as_mapping(fields.get("conditions"))
+        self.price, self.own_limit_w = (
+            None if conditions.get(key) is None else whole(conditions[key])
+            for key in ("price", "limit_w")
+        )
+        self.is_closed = conditions.get("closed") is True
 
         if outlets:
             free = sum(state in {"free", "available"} for state in outlets.values())
@@ -316,6 +328,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             if self.queue:
                 passed = f"{self.queue} waiting, {passed}"
             self.doing = "out of service" if self.places_out else passed
+        self.queue = whole(fields.get("queue")) or whole(conditions.get("queue"))
 
     def _update_shop(self, fields: Mapping[str, Any]) -> None:
         """Update the stock and the queue of a user's own seller."""

@@ -47,6 +47,7 @@ def end_second(model: Model) -> None:
         if not session.is_doubted and (warning := _warning_about(session, model.now_us)):
             session.is_doubted = True
             model.add_log_line(session.buyer or session.seller, warning, Level.WARN)
+    model.figures.sample(model.agents.values(), model.run, now_us=model.now_us)
     update_alerts(model)
 
 

@@ -9,7 +9,12 @@ from collections.abc import Callable
 
 from ledger_core import TOKENS, Currency, currency_in_use, use_currency
 from ledger_core.units import US_PER_S
-from tangleway.dashboard.model import agent_reducer, ledger_reducer, run_reducer
+from tangleway.dashboard.model import (
+    agent_reducer,
+    ledger_reducer,
+    run_reducer,
+    simulation_reducer,
+)
 from tangleway.dashboard.model.each_second import end_second
 from tangleway.dashboard.model.earnings import Owner
 from tangleway.dashboard.model.model import BROKER, LEDGER, RUN, Model
@@ -157,4 +162,5 @@ _REDUCERS: dict[type, tuple[str, _Reduce]] = {
     **{kind: (LEDGER, reduce) for kind, reduce in ledger_reducer.REDUCERS.items()},
     **{kind: (BROKER, reduce) for kind, reduce in agent_reducer.REDUCERS.items()},
     **{kind: (RUN, reduce) for kind, reduce in run_reducer.REDUCERS.items()},
+    **{kind: (RUN, reduce) for kind, reduce in simulation_reducer.REDUCERS.items()},
 }

@@ -118,6 +118,8 @@ def apply_process(model: Model, changed: ProcessChanged) -> None:
     text = f"{WORDS.get(state, state)}{f': {process.text}' if process.text else ''}"
     is_normal_end = state == "ended" and not process.text
     model.add_log_line(name, text, LEVELS.get(state, Level.INFO), is_normal_end=is_normal_end)
+    if state in {"struck", "lies"}:
+        model.mark_fault(name, text)
 
 
 def apply_totals(model: Model, totals: RunTotals) -> None:

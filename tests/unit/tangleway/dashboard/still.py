@@ -4,10 +4,13 @@ import asyncio
 
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.model import Model
+from tangleway.dashboard.steering import LIVE_DATA
 
 
 class StillViewer:
     """Look at one model, without feeds and without time."""
+
+    steering = LIVE_DATA
 
     def __init__(self, model: Model, *, words: str = "") -> None:
         self.shown = model
