@@ -45,7 +45,7 @@ from parking_agent.held_open import HeldOpen
 from parking_agent.operator_commands import Verb, check_barrier
 from parking_agent.passes.barrier import PassBarrier
 from parking_agent.policy import TollPricing, toll_limits, toll_tariff
-from parking_agent.settings import TollSettings
+from parking_agent.settings import FREE_FLOW, TollSettings
 from parking_agent.stuck_cars import StuckCars
 from tangleway.alerts.faults import Faults
 from tangleway.basics.python_versions import shielded
@@ -299,8 +299,19 @@ class TollGateSeller(TollSeller):
         return None if tariff is None else tariff.cost(Usage()), None
 
     def price_details(self) -> dict[str, object]:
-        """Return the toll of each class, for the advert."""
-        return {"classes": dict(self._settings.pricing.classes)}
+        """Return the tolls for the advert: each class's, and in a scenario perhaps all of them."""
+        settings = self._settings
+        pricing = settings.pricing
+        details: dict[str, object] = {"classes": dict(pricing.classes)}
+        depends_on_buyer = pricing.hook or pricing.groups or settings.offline.max_total
+        may_break = settings.gate != FREE_FLOW  # Then a car learns that by asking.
+        if settings.clock.epoch_us and not (depends_on_buyer or may_break):
+            details |= pricing.table.advert_details
+        return details
+
+    def advert_details(self) -> dict[str, object]:
+        """Return what the advert says beyond the gate's settings."""
+        return self.price_details()
 
     def is_new_customer(self, buyer: bytes, call: Cfp) -> bool:
         """Return False: cars keep off a closed road, and those already on it must still pay."""

@@ -64,7 +64,10 @@ class _FrameTamperer:
     def tamper_with(self, frame: bytes) -> bytes:
         """Return the frame to send instead of the original frame."""
         signed, ticket = detach_ticket(frame)
-        envelope = unseal(signed)
+        try:
+            envelope = unseal(signed)
+        except FrameError:  # A question to a gate's queue is no message.
+            return frame
         body = self._say(envelope)
         if body is envelope.body or envelope.sender != self._key_pair.public_key:
             return frame

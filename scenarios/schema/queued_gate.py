@@ -1,11 +1,14 @@
 """A scenario's toll gate with a queue: `python -m scenarios.schema.queued_gate --config gate.toml`.
 
 It sells tolls like a real gate. A car pays when it arrives, and then waits for its turn, so no
-negotiation is open in the queue.
+negotiation is open in the queue. Cars ask for their waits and turns with a `QueueQuestion`; those
+of earlier releases use a dialogue for each.
 """
 
 import sys
 from functools import partial
+
+import msgspec
 
 from ledger_core.units import MS_PER_S, US_PER_S
 from parking_agent import TollSettings
@@ -19,6 +22,7 @@ from tangleway.alerts.faults import Faults
 from tangleway.negotiation import Cfp, DialogueState, Opening, Refusal
 from tangleway.runtime import AgentKind, DevicePorts, JournalNotes, Runtime
 from tangleway.runtime.journal.note_kinds import NoteKind
+from vehicle_agent.simulated.roads.queue_questions import ADVERT_KEY, QueueAnswer, read_question
 from vehicle_agent.simulated.roads.road_map import ServiceSeconds
 from vehicle_agent.simulated.roads.tolls import DECIDES_S
 
@@ -73,6 +77,27 @@ class QueuedGateSeller(TollGateSeller):
     def faults(self) -> Faults:
         return Faults(super().faults, self._times.caller.alerts if self._times else {})
 
+    def advert_details(self) -> dict[str, object]:
+        return super().advert_details() | ({} if self._queue is None else {ADVERT_KEY: True})
+
+    async def answer_queue_question(self, frame: bytes) -> bytes | None:
+        if (queue := self._queue) is None or (question := read_question(frame)) is None:
+            return None
+        car = question.car
+        now_s = self._clock.story_s()
+        arrival_s = question.arrival_ms / MS_PER_S
+        if question.joins:
+            vehicle_class = question.vehicle_class
+            wait_s = queue.join(car, arrival_s=arrival_s, now_s=now_s, vehicle_class=vehicle_class)
+            answer = QueueAnswer(wait_ms=_ms(wait_s), service_ms=_ms(queue.service_s_of(car)))
+        else:
+            arrival_s = max(arrival_s, now_s)
+            wait_s = queue.expected_wait_s(car, arrival_s=arrival_s, now_s=now_s)
+            undecided_s = self._record_enquiry(queue, car, arrival_s=arrival_s)
+            answer = QueueAnswer(wait_ms=_ms(wait_s), undecided_ms=_ms(undecided_s))
+        await self.save_queue()
+        return msgspec.msgpack.encode(answer)
+
     async def why_not_at_barrier(self, call: Cfp) -> Refusal | None:
         if _named_arrival_s(call) is None:
             return await super().why_not_at_barrier(call)
@@ -100,12 +125,14 @@ class QueuedGateSeller(TollGateSeller):
     def undecided_wait_s(self, buyer: bytes, call: Cfp) -> float:
         if self._queue is None or _named_arrival_s(call) is not None:
             return 0.0
-        now_s = self._clock.story_s()
-        return self._queue.undecided_wait_s(
-            buyer,
-            arrival_s=now_s + self._ahead_s(call.needs.arrival_us),
-            now_s=now_s,
-            decides_s=DECIDES_S * self._clock.speed,
+        arrival_s = self._clock.story_s() + self._ahead_s(call.needs.arrival_us)
+        return self._record_enquiry(self._queue, buyer, arrival_s=arrival_s)
+
+    def _record_enquiry(self, queue: GateQueue, car: bytes, *, arrival_s: float) -> float:
+        """Count a car as undecided, and return the wait that other such cars may add."""
+        clock = self._clock
+        return queue.undecided_wait_s(
+            car, arrival_s=arrival_s, now_s=clock.story_s(), decides_s=DECIDES_S * clock.speed
         )
 
     async def save_queue(self) -> None:
@@ -147,6 +174,10 @@ def _named_arrival_s(call: Cfp) -> float | None:
     if call.car is None or call.car.reaches_gate_ms is None:
         return None
     return call.car.reaches_gate_ms / MS_PER_S
+
+
+def _ms(time_s: float) -> int:
+    return round(time_s * MS_PER_S)
 
 
 def _new_seller(

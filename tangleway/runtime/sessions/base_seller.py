@@ -314,6 +314,10 @@ class BaseSeller(ABC):
     async def save_queue(self) -> None:
         """Save the queue before a buyer learns its wait."""
 
+    async def answer_queue_question(self, frame: bytes) -> bytes | None:
+        """Return the answer to a frame that asks about the queue; None for any other frame."""
+        return None
+
     # Car parks, whose customers cannot leave by themselves.
 
     def stay_of_request(self, memory: DialogueState) -> bytes | None:

@@ -9,7 +9,6 @@ from parking_agent import DevicePorts, ParkingPricing, TollPricing
 from parking_agent.car_parks.stays import ParkedCar, debt_of
 from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.parking_seller import ParkingSeller
-from parking_agent.policy import TollRate
 from tangleway.negotiation import (
     Cfp,
     DialogueEnd,
@@ -22,6 +21,7 @@ from tangleway.negotiation import (
     Terms,
     Usage,
 )
+from tangleway.pricing.toll_table import TollRate
 from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.places import START_SLACK_S
 from tests.support.dialogues.memories import agreed, call_of, memory_of
