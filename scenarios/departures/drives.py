@@ -183,7 +183,7 @@ class TownDrives:
             )
 
         route_of = partial(roads.route, origin, destination, costs=costs)
-        routes = routes_round_gates(lambda gates: route_of(avoid=gates), NO_GATES, roads.gates)
+        routes, _ = routes_round_gates(lambda gates: route_of(avoid=gates), NO_GATES, roads.gates)
         return tuple(map(priced, routes))
 
     def _known_tolls(self, gate: str, car: Agent) -> KnownTolls:
