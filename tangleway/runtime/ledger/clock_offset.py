@@ -5,6 +5,7 @@ more than that, buyers cannot find the seller or agree with it, so a warning is 
 are already being served can still pay and leave, because their sessions then use the ledger's time.
 """
 
+import asyncio
 import contextlib
 from collections.abc import Callable
 from typing import Protocol
@@ -86,10 +87,15 @@ class ClockOffset:
             self.is_checked = True
             self.on_answer()
 
-    async def watch(self, ledger: LedgerPort, clock: Clock, log: FilteringBoundLogger) -> None:
+    async def watch(
+        self, ledger: LedgerPort, clock: Clock, log: FilteringBoundLogger, *, once: bool = False
+    ) -> None:
         """Check the clock at regular intervals until cancelled.
 
         If it becomes wrong, log a warning.
+
+        Args:
+            once: Whether one answer is enough, because no clock drifts or is set.
         """
         while True:
             before = bool(self.fault)
@@ -98,4 +104,6 @@ class ClockOffset:
                 log.warning(self.fault)
             elif before and not self.fault:
                 log.info("the clock is right again")
+            if once and self.is_checked:
+                await asyncio.Event().wait()
             await clock.sleep(LOOK_AGAIN_S if self.ahead_us else LOOK_S)
