@@ -230,9 +230,11 @@ class TipPool:
 
     def _second_recent(self, first: _Tip) -> _Tip | None:
         """Return the latest record except `first`, if possible from a different issuer."""
-        others = [tip for tip in reversed(self._recent) if tip.id != first.id]
-        foreign = (tip for tip in others if tip.issuer != first.issuer)
-        return next(foreign, others[0] if others else None)
+        others = (tip for tip in reversed(self._recent) if tip.id != first.id)
+        latest = next(others, None)
+        if latest is None or latest.issuer != first.issuer:
+            return latest
+        return next((tip for tip in others if tip.issuer != first.issuer), latest)
 
 
 def _without_repetitions(rows: Bytes) -> list[bytes]:

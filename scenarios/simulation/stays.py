@@ -164,6 +164,8 @@ class _CarsStays:
         self._journal = vehicle.journal
         self._since_entry: dict[tuple[int, str], DialogueState] = {}
         """The last dialogue with which the car has entered, and all later ones, by their age."""
+        self._others: set[str] = set()
+        """The dialogues of other services, which need not be read again."""
         self.entry: DialogueState | None = None
         """The last dialogue with which the car has entered a car park."""
         self.is_free = False
@@ -175,9 +177,12 @@ class _CarsStays:
             return
         known = {} if changes.is_all else self._since_entry
         for dialogue in changes.dialogues:
-            saved = await self._journal.session(dialogue)
-            if saved is not None and saved.service == Service.PARK:
+            if dialogue in self._others or (saved := await self._journal.session(dialogue)) is None:
+                continue
+            if saved.service == Service.PARK:
                 known[saved.opened_at_us, dialogue] = DialogueState.decode(saved.snapshot)
+            else:
+                self._others.add(dialogue)
 
         self._since_entry = {}
         self.entry = None

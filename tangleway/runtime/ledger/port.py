@@ -145,7 +145,8 @@ class PrivateLedger(Protocol):
 
 def is_private(ledger: LedgerPort) -> bool:
     """Return whether a ledger is private, or may be."""
-    return isinstance(ledger, PrivateLedger) and ledger.is_private
+    # Checking a protocol takes long, so it comes last.
+    return bool(getattr(ledger, "is_private", False)) and isinstance(ledger, PrivateLedger)
 
 
 def prove_key(ledger: LedgerPort, key_pair: KeyPair) -> None:
