@@ -5,13 +5,17 @@ import random
 import runpy
 from statistics import mean
 
+import msgspec
 import pytest
 
 import tangleway as tw
 from ledger_core import InputError
 from scenarios.schema.gate_queue import GateQueue
+from scenarios.schema.queued_gate import QueuedGateSeller
 from tangleway.cli.example import examples_folder
+from tangleway.runtime import BuyerSessions
 from tests.support.shares import slow_after
+from vehicle_agent.simulated.roads.queue_questions import QueueQuestion, read_question
 
 DRIVE = {"step": "drive", "to": "east"}
 BRIDGE_S, RING_S = 360, 720
@@ -62,6 +66,51 @@ def test_cars_pass_one_at_a_time_in_the_order_of_their_arrival(gate, paid):
     assert not run.warnings
     if paid:  # A request for a turn is no negotiation.
         assert {row["outcome"] for row in run.negotiations} == {"agreed"}
+
+
+@pytest.mark.parametrize(
+    ("pricing", "is_released", "dialogues"),
+    [({}, False, 1), ({"hook": lambda _: 1}, False, 2), ({}, True, 4)],
+    ids=["list price", "price function", "advert of 0.13.0"],
+)
+def test_crossing_takes_one_dialogue_unless_the_gate_must_be_asked(
+    pricing, is_released, dialogues, monkeypatch
+):
+    asked = []
+    ask = BuyerSessions.ask
+    monkeypatch.setattr(
+        BuyerSessions, "ask", lambda *it, **more: asked.append(1) or ask(*it, **more)
+    )
+    if is_released:
+        monkeypatch.setattr(QueuedGateSeller, "advert_details", lambda _: {})
+
+    run = tw.simulate(bridge([0, 20, 40], service_s=60, has_ring=True, pricing=pricing))
+
+    assert waits_s(run) == pytest.approx([0, 40, 80], abs=0.5)
+    assert [step["paid"] for step in run.steps] == [1, 1, 1]
+    assert len(asked) == 3 * dialogues
+
+
+def test_cars_keep_their_order_at_a_gate_although_frames_get_lost():
+    starts_s = range(0, 400, 50)
+    town = bridge(starts_s, service_s=600, price="0") | {"trouble": {"storms": 5, "over_s": 600}}
+
+    ends_s = [3_600 * step["end_h"] for step in tw.simulate(town).steps]
+
+    assert all(later - earlier > 599 for earlier, later in itertools.pairwise(sorted(ends_s)))
+
+
+def test_damaged_question_to_a_queue_is_ignored_or_has_valid_values():
+    question = QueueQuestion(car=bytes(32), arrival_ms=90_000, joins=True, vehicle_class="car")
+    frame = question.encode()
+    dice = random.Random(0)
+
+    assert read_question(frame) == question
+    assert read_question(msgspec.structs.replace(question, arrival_ms=-1).encode()) is None
+    for size in range(len(frame)):
+        assert read_question(frame[:size]) is None
+        changed = read_question(frame[:size] + dice.randbytes(1) + frame[size + 1 :])
+        assert changed is None or 0 <= changed.arrival_ms <= 10**13
 
 
 @pytest.mark.parametrize("booths", [1, 2, 5, 10])

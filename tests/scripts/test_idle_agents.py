@@ -5,7 +5,9 @@ import datetime as dt
 import pytest
 
 import tangleway as tw
+from charger_agent.power.planner import Planner
 from charger_agent.sale.overview import SiteOverview
+from scenarios.simulation.loop import VirtualLoop
 from scenarios.simulation.site_changes import SiteChanges
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.outlets import UNSOLD_POWER
@@ -24,6 +26,58 @@ def late_visit(site):
 def page_of(scenario, path):
     tw.simulate(scenario).save_page(path)
     return path.read_text("utf-8")
+
+
+@pytest.mark.parametrize(
+    ("kind", "agent", "most"),
+    [
+        ("vehicle", {"starts_s": "4 d"}, 4),
+        ("charger", SITE, 4),
+        ("shop", {"item": "wash", "price": "1"}, 4),
+        ("toll_gate", {"road": ["a", "b"], "at_m": 500, "price": "1", "service_s": 5}, 4),
+        ("car_park", {"bays": 1, "price": "1"}, 200),  # It watches for outages and a blocked exit.
+    ],
+    ids=lambda each: each if isinstance(each, str) else "",
+)
+def test_idle_agent_sets_only_a_few_timers_a_day(kind, agent, most, monkeypatch):
+    timers = []
+    call_at = VirtualLoop.call_at
+    monkeypatch.setattr(
+        VirtualLoop, "call_at", lambda *it, **more: timers.append(1) or call_at(*it, **more)
+    )
+
+    def count(agents):
+        places = [{"name": "a", "position_m": [0, 0]}, {"name": "b", "position_m": [999, 0]}]
+        town = {"place": places, "road": [{"ends": ["a", "b"]}], "lasts_s": "5 d"}
+        own = agent if kind == "toll_gate" else agent | {"place": "a"}
+        town[kind] = [own | {"name": f"idle-{number}"} for number in range(agents)]
+        town["vehicle"] = [*town.get("vehicle", ()), {"place": "a", "starts_s": "4 d"}]
+        running = tw.start(town)
+        running.run_until("1 d")
+        timers.clear()
+        running.run_until("3 d")
+        found = len(timers)
+        running.finish()
+        return found
+
+    assert 0 < (count(2) - count(1)) / 2 <= most
+
+
+def test_site_does_not_repeat_its_plan_while_a_car_waits_for_a_price(monkeypatch):
+    plans = []
+    decide = Planner.decide
+    monkeypatch.setattr(
+        Planner, "decide", lambda *it, **more: plans.append(1) or decide(*it, **more)
+    )
+    night = {"hours": [{"from_hour": 2, "until_hour": 5, "percent": 50}], "follows_clock": True}
+    car = {"itinerary": [CHARGE | {"leaves_s": "07:00"}]}
+
+    run = tw.simulate(
+        {"begins_at": "18:00", "charger": [SITE | {"pricing": night}], "vehicle": [car]}
+    )
+
+    assert {int(row["hour"]) % 24 for row in run.power if row["kw"] > 1} <= {2, 3}
+    assert 0 < len(plans) < 16  # Eight hours have 96 intervals of five minutes.
 
 
 def test_idle_site_is_not_asked_for_its_alerts(monkeypatch):

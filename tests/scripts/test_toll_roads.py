@@ -3,6 +3,7 @@
 import pytest
 
 import tangleway as tw
+from tangleway.pricing.toll_table import TollTable
 from vehicle_agent.simulated.car import Car
 
 BRIDGE_MIN, RING_MIN = 7.2, 7.6
@@ -58,6 +59,25 @@ def test_toll_is_priced_at_the_time_of_crossing_not_of_departure(departs, pricin
     [drive] = tw.simulate(scenario).steps
 
     assert (drive["place"], drive["paid"]) == ("east", paid)
+
+
+@pytest.mark.parametrize(("departs", "paid"), [("08:55", 0.05), ("08:58", 0)])
+def test_car_compares_routes_by_the_published_toll_at_its_crossing(departs, paid):
+    peak = {"classes": {"car": "2"}, "from_time": "09:00", "until_time": "10:00"}
+    drive = DRIVE | {"depart_s": departs}
+    town = crossing("0.05", drive, policy="balanced", rates=[peak], time_zone="Asia/Tokyo")
+
+    run = tw.simulate(town | {"begins_at": "2024-07-01 08:00"})
+
+    assert [step["paid"] for step in run.steps] == [paid]
+    assert "rejected" not in {row["outcome"] for row in run.negotiations}
+
+
+@pytest.mark.parametrize(
+    "tolls", [None, 7, {"classes": {"car": -1}}, {"classes": {}, "time_zone": "Mars/Base"}], ids=str
+)
+def test_malformed_tolls_in_an_advert_count_as_unpublished(tolls):
+    assert TollTable.advertised_in({"tolls": tolls}) is None
 
 
 @pytest.mark.parametrize(
