@@ -6,7 +6,7 @@ If the tariff has an idle fee, that time is paid in one of two ways:
 - Before that, the *standstill* of a car that has got energy becomes a debt, unless its buyer has
   agreed to have it on the bill.
 
-A standstill counts only while the car is full, or is offered power.
+A standstill counts only while the car is full, or is proved to refuse power.
 
 After the sale, `BetweenBills` counts the fee.
 """

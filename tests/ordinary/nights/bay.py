@@ -16,6 +16,7 @@ class CableValue(NamedTuple):
     kwh: float
     offered_a: float
     drawn_a: float
+    is_own_pause: bool = False
 
     @property
     def state(self):
@@ -53,7 +54,7 @@ class Bay:
             1,
             stay.amperes * stay.phases * 230,
             needs_wh=round(stay.kwh * 1000),
-            taper_wh=500,
+            taper_wh=500 if stay.tapers else 0,
             phases=stay.phases,
             timer_s=max(0, stay.timer - stay.comes) * 3600,
         )
@@ -69,9 +70,9 @@ class Bay:
     def measure(self, *, is_due=False):
         if self.stay is None:
             return
-        currents = round(self.offered_a, 1), round(self.outlet.currents_a[0], 1)
-        if is_due or not self.values or self.values[-1][2:] != currents:
-            self.values.append(CableValue(self._hour(), self.kwh, *currents))
+        now = round(self.offered_a, 1), round(self.outlet.currents_a[0], 1), "rest" in self._holds
+        if is_due or not self.values or self.values[-1][2:] != now:
+            self.values.append(CableValue(self._hour(), self.kwh, *now))
 
     def _followed(self, change):
         """Return a command of the station, after which the car looks at its offer."""

@@ -28,6 +28,7 @@ HABITS = {
     "a car needs up to four minutes to wake": 0.3,
     "a car pauses by itself for up to ten minutes": 0.15,
     "a car preheats": 0.3,
+    "a car stops abruptly, as at a charge limit": 0.4,
     "the site has an idle fee": 0.5,
     "the network drops": 0.4,
     "a station reboots": 1 / 7,
@@ -101,6 +102,8 @@ class Stay:
     rests: tuple = ()
     """A pause that it makes by itself: after how many kWh, and for how many minutes."""
     heats: bool = False
+    tapers: bool = True
+    """Whether its power falls gradually before it is full."""
 
     # Its agent.
     has_agent: bool = False
@@ -178,8 +181,9 @@ def generated_night(seed, *, has_plain_stations=False):
             for outlet, payer in enumerate(PAYERS, 1)
             if dice.says("a visitor comes" if payer == "visitor" else "a resident comes")
         ]
-    outages = tuple(_outages(dice, stays))
+    outages, limits = tuple(_outages(dice, stays)), Dice(f"{seed}/charge limits")
     for stay in stays:
+        stay.tapers = not limits.says("a car stops abruptly, as at a charge limit")
         if stay.payer == "member" and arrives_in_outage(stay, outages):
             stay.has_own_outlet = True  # A tap would be lost.
     night = Night(

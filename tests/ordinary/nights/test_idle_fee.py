@@ -75,3 +75,31 @@ def test_car_that_has_paused_pays_no_fee_while_others_have_its_share():
     night = Night([*stays, Stay(5, "member", 10, 11.7, 40, minimum_kwh=0)], fee=0.5, site_a=32)
     outcomes = play(night)
     assert all(outcomes[each].billed_idle_h * 60 <= each.rests[1] + 1 for each in stays)
+
+
+def in_busy_garage(stay, outages=()):
+    """Return a car's outcome beside two neighbours that want all power from 10:30 on."""
+    others = [Stay(it, "member", 10.5 + it / 100, stay.leaves, 40, minimum_kwh=0) for it in (2, 3)]
+    night = Night([stay, *others], outages, fee=3, site_a=32)
+    outcomes = play(night)
+    assert [each for each in failures(night, outcomes) if each.cause != "short battery"] == []
+    return outcomes[stay]
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(
+    ("tapers", "outages"),
+    [
+        pytest.param(False, (), id="stops at its limit"),
+        pytest.param(True, (Outage(11, "restart", 1),), id="full before a restart"),
+    ],
+)
+def test_idle_fee_runs_in_a_busy_garage_for_the_time_that_probes_have_proved(tapers, outages):
+    outcome = in_busy_garage(Stay(1, "member", 10, 13, 1.5, minimum_kwh=0, tapers=tapers), outages)
+    assert outcome.billed_idle_h > 1.5  # of 2.8, of which the last hour is not proved
+
+
+@pytest.mark.parametrize("minutes", slow_after(1, [62, 35, 100]))
+def test_own_pause_in_a_busy_garage_never_costs_more_than_its_length(minutes):
+    stay = Stay(1, "member", 10, 12.3, 40, minimum_kwh=0, rests=(0.5, minutes), wakes_s=240)
+    assert 0 < in_busy_garage(stay).billed_idle_h * 60 <= minutes
