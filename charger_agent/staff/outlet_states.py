@@ -256,7 +256,7 @@ def _sold_state(
         why = "paid; the charge is starting"
     elif not visit.is_on and (suspicion := site.seller.power.suspicions.alert(outlet.name)):
         why = str(suspicion)
-    elif site.seller.delivery_state(sale.terms).is_empty:
+    elif site.seller.delivery_state(sale.terms).is_empty or _waits_without_cable(site, outlet):
         why = "paid; no cable is in"
     elif outlet.name in site.seller.site.waiting:
         why = _why_deferred(site, visit)
@@ -271,6 +271,11 @@ def _sold_state(
     else:
         why = str(visit.obstacle) or "the car has taken no power yet"
     return OutletCondition.WAITING, why
+
+
+def _waits_without_cable(site: RunningSite, outlet: Outlet) -> bool:
+    power = site.seller.site
+    return outlet.name in power.waiting and outlet.name in power.without_cable
 
 
 def _down_state(site: RunningSite, outlet: Outlet) -> OutletCondition:

@@ -16,6 +16,7 @@ from pathlib import Path
 from tests.ordinary.buildings import plan as buildings
 from tests.ordinary.nights.plan import generated_night
 from tests.ordinary.sites import plan as sites
+from tests.ordinary.sites.night_prices import night_plan
 from tests.ordinary.sites.supply_plan import with_limits
 
 FOLDER = Path(__file__).parent / "pinned"
@@ -26,6 +27,7 @@ GENERATORS = {
     "sites_with_limits": lambda seed: with_limits(
         sites.generated_plan(seed, is_varied=False), seed
     ),
+    "sites_at_night": night_plan,
     "nights": generated_night,
     "buildings": buildings.generated_plan,
 }

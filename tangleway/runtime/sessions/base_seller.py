@@ -71,6 +71,8 @@ class DeliveryState(NamedTuple):
     """Whether the car gets nothing because the site has too little power for all."""
     waits_until_us: int = 0
     """The planned start of a car that waits for a lower price, or 0. [µs since the Unix epoch]"""
+    starts_early: bool = False
+    """Whether the car starts, or has started, earlier than planned, so that it is ready in time."""
     has_unread_outage: bool = False
     """Whether the device has counted on during a restart of the seller, and is not read yet."""
     power_w: int = 0

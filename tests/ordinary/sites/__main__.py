@@ -16,6 +16,7 @@ import structlog
 from jinja2 import Environment
 
 from tests.ordinary.pins import plan_of
+from tests.ordinary.sites import night_prices
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.judge import Accepted, Failure, findings, outcome
 from tests.ordinary.sites.page_judge import sums
@@ -51,7 +52,7 @@ def warm_up():
     gc.freeze()
 
 
-def played_aloud(plan):
+def played_aloud(plan, play=play):
     """Play, and print events, the log and all currents in the order of their times."""
     lines = []
 
@@ -83,7 +84,16 @@ def played_and_judged(plan, player):
     return played_with_twin(plan, player)
 
 
-def findings_in_child(plan, *, is_verbose):
+def night_findings(night, *, is_verbose):
+    """Return what is wrong at the same site with night prices, if its seed has drawn them."""
+    if night is None:
+        return []
+    record = played_aloud(night, night_prices.play) if is_verbose else night_prices.play(night)
+    found = night_prices.failures(night, record)
+    return [each._replace(detail=f"with night prices: {each.detail}") for each in found]
+
+
+def findings_in_child(plan, *, is_verbose, night=None):
     """Return the findings, and the sums of money.
 
     A child process plays, so that seeds share no state, and a busy loop ends.
@@ -104,6 +114,7 @@ def findings_in_child(plan, *, is_verbose):
             stack.enter_context(redirect_stderr(io.StringIO()))
             record, found = played_and_judged(plan, played_aloud if is_verbose else play)
             euros = sums(plan, record)
+            found += night_findings(night, is_verbose=is_verbose)
     except BaseException:  # noqa: BLE001 (the child must never return)
         found = [Failure("crash", 0, traceback.format_exc()[-3_000 if is_verbose else -300 :])]
         euros = {}
@@ -142,9 +153,12 @@ def main():
     for seed in seeds:
         plan = chosen_plan(seed, options)
         began_s = sum(os.times()[2:4])
+        is_usual = not (options.perfect or options.calm or options.limits)
+        has_night = is_usual and night_prices.has_night_prices(seed)
+        night = plan_of("sites_at_night", seed) if has_night else None
         if options.verbose:
-            say(plan)
-        found, own_euros = findings_in_child(plan, is_verbose=options.verbose)
+            say(plan, *[night] if night else [])
+        found, own_euros = findings_in_child(plan, is_verbose=options.verbose, night=night)
         euros.update(own_euros)
         outcomes[outcome(found)] += 1
         causes.update({each.cause for each in found})
@@ -152,7 +166,7 @@ def main():
         took_s, kinds = sum(os.times()[2:4]) - began_s, [each.kind for each in plan.troubles]
         say(
             f"site {seed} is {outcome(found)}: {plan.driver}, {plan.rated_w} W, {took_s:.1f} s,",
-            kinds,
+            kinds + ["night prices"] * bool(night),
         )
         for each in found:
             kind = "accepted: " * isinstance(each, Accepted)

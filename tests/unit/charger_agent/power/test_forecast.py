@@ -26,13 +26,13 @@ def plan(cars, prices, *, site_w=110_000, left_s=900, **rooms):
 
 def test_forecast_power_ends_when_the_requested_energy_is_delivered():
     cars = [CarLoad(11_000, 5_500, 0, "1"), CarLoad(22_000, 5_500, 0, "2"), CarLoad(0, 5_000)]
-    assert plan(cars, NIGHT, left_s=600) == ({}, [33_000, 33_000, 11_000, *[0] * 93])
+    assert plan(cars, NIGHT, left_s=600)[:2] == ({}, [33_000, 33_000, 11_000, *[0] * 93])
 
 
 def test_car_with_spare_time_is_scheduled_in_the_cheapest_contiguous_window():
     prices = [0.3, 0.0, *[0.3] * 6, *[0.1] * 4, *[0.2] * 4]
     hasty, patient = CarLoad(11_000, 2_750, HOUR / 3, "1"), CarLoad(11_000, 13_750, 6 * HOUR, "2")
-    starts_s, powers_w = plan([patient, hasty], prices)
+    starts_s, powers_w, _ = plan([patient, hasty], prices)
     assert starts_s == {"2": 2 * HOUR}
     assert powers_w[:14] == [11_000, *[0] * 7, *[11_000] * 5, 0]
 
@@ -55,7 +55,7 @@ def test_car_without_spare_time_starts_at_once_whatever_the_price():
 def late_cars(cars, prices):
     """Play a night on 11 kW in steps of five minutes; without prices, all charge at once."""
     shares_w, left_wh = sharing(11_000), {car.outlet: car.left_wh for car in cars}
-    waiting = set(left_wh) if prices else set()
+    waiting = dict.fromkeys(left_wh if prices else ())
     for now_s in range(0, 14 * HOUR, 300):
         present = [
             car._replace(left_wh=left_wh[car.outlet], stays_s=car.stays_s - now_s)
@@ -64,8 +64,9 @@ def late_cars(cars, prices):
         ]
         if waiting:
             ahead = dict.fromkeys(waiting, prices[now_s // 900 :][:96])
-            found = plan_starts(present, ahead, left_s=900 - now_s % 900, shares_w=shares_w)
-            waiting = set(found.starts_s)
+            left_s = 900 - now_s % 900
+            found = plan_starts(present, ahead, left_s=left_s, shares_w=shares_w, planned_s=waiting)
+            waiting = {name: in_s - 300 for name, in_s in found.starts_s.items()}
         demands_w = {car.outlet: car.power_w for car in present if car.outlet not in waiting}
         for name, power_w in shares_w(demands_w).items():
             left_wh[name] -= power_w / 12
@@ -93,7 +94,7 @@ def test_scheduling_makes_no_car_late_that_immediate_charging_would_have_ready(n
 @pytest.mark.parametrize(("other_wh", "ends_h"), [(0, 1), (5_500, 1.5), (22_000, 3), (44_000, 4)])
 def test_car_starts_early_enough_to_finish_despite_sharing_power_with_another(other_wh, ends_h):
     cars = [CarLoad(11_000, 11_000, 12 * HOUR, "1"), CarLoad(11_000, other_wh, 0, "2")]
-    starts_s, _ = plan(cars, range(96, 0, -1), site_w=11_000)
+    starts_s, *_ = plan(cars, range(96, 0, -1), site_w=11_000)
     assert starts_s == {"1": pytest.approx((12 - 1.1 * ends_h) * HOUR - 600, abs=60)}
 
 
@@ -113,6 +114,32 @@ def test_flexible_car_starts_early_if_an_urgent_car_makes_site_power_scarce(
 
 
 @pytest.mark.parametrize(
+    ("others", "site_w", "takes_turns", "start_h"),
+    [
+        pytest.param([CarLoad(11_000, 80_000, 0)] * 2, 22_000, True, 4, id="no free power"),
+        pytest.param([CarLoad(11_000, 80_000, 8 * HOUR)] * 2, 33_000 - 1, True, 4, id="late cars"),
+        pytest.param([CarLoad(11_000, 80_000, 0)] * 3, 22_000, False, 4, id="equal shares"),
+        pytest.param([CarLoad(11_000, 80_000, 0)] * 3, 22_000, True, 3.83, id="turns"),
+    ],
+)
+def test_car_keeps_the_start_that_it_was_told_unless_it_would_be_late_itself(
+    others, site_w, takes_turns, start_h
+):
+    cars = [CarLoad(11_000, 11_000, 8.4 * HOUR, "1")]
+    cars += [car._replace(outlet=name) for name, car in zip("234", others, strict=False)]
+    told = {"planned_s": {"1": 4 * HOUR}, "takes_turns": takes_turns}
+    starts_s, _, hurried = plan(cars, NIGHT, site_w=site_w, **told)
+    assert starts_s == {"1": pytest.approx(start_h * HOUR, abs=30)}
+    assert ("1" in hurried) is (start_h < 4)
+
+
+@pytest.mark.parametrize(("told_h", "start_h"), [(2, 4), (6, 6), (13, 4)])
+def test_car_gives_up_the_start_that_it_was_told_only_for_a_cheaper_one(told_h, start_h):
+    car = CarLoad(11_000, 11_000, 20 * HOUR, "1")
+    assert plan([car], NIGHT, planned_s={"1": told_h * HOUR}).starts_s == {"1": start_h * HOUR}
+
+
+@pytest.mark.parametrize(
     ("hourly", "stays_h", "start_h"),
     [
         ([3, math.nan, 2.5], 9, 2),
@@ -125,10 +152,10 @@ def test_charging_window_uses_only_known_prices_and_ends_before_the_departure(
     hourly, stays_h, start_h
 ):
     prices = [price for price in hourly for _ in range(4)]
-    starts_s, _ = plan([CarLoad(11_000, 11_000, stays_h * HOUR, "1")], prices, left_s=870)
+    starts_s, *_ = plan([CarLoad(11_000, 11_000, stays_h * HOUR, "1")], prices, left_s=870)
     assert starts_s == {"1": start_h * HOUR - 30}
 
 
 def test_forecast_shows_a_cars_full_demand_for_two_hours_even_above_the_site_limit():
-    _, powers_w = plan([CarLoad(22_000, 90_000, 0, "1")], NIGHT, site_w=11_000)
+    _, powers_w, _ = plan([CarLoad(22_000, 90_000, 0, "1")], NIGHT, site_w=11_000)
     assert powers_w == [22_000] * 8 + [0] * 88

@@ -126,7 +126,7 @@ def test_planned_start_leaves_enough_time_for_the_cars_energy_power_and_phases(
         pytest.param(60_000, False, False, False, id="takes more than it has named"),
     ],
 )
-def test_charge_is_deferred_only_if_the_other_car_leaves_enough_power_to_finish_later(
+def test_charge_is_deferred_for_hours_only_if_the_other_car_leaves_enough_power_for_that(
     got_wh, is_idle, is_paused, waits
 ):
     garage = Garage(11_000)
@@ -134,8 +134,23 @@ def test_charge_is_deferred_only_if_the_other_car_leaves_enough_power_to_finish_
     neighbour.meter.add(got_wh)
     neighbour.power.site_pause.is_running = is_paused
     claim.is_resting, claim.has_charged = is_idle, got_wh > 0
-    garage.come(ready_h=6)
-    assert bool(garage.site.waiting) is waits
+    visit = garage.come(ready_h=6)
+    assert (garage.planner.waits_until_us(visit) > HOUR_US) is waits
+
+
+@pytest.mark.parametrize(("stays_s", "start_h"), [(599, 6 - 1.1 - 1), (600, 6 - 2.2 - 1)])
+def test_waiting_car_loses_its_start_only_to_a_neighbour_that_stays_for_ten_minutes(
+    stays_s, start_h
+):
+    garage = Garage(11_000)
+    visit = garage.come(ready_h=6)
+    garage.come("2", ready_h=0, kwh=60)
+    garage.now_s = stays_s
+    assert garage.start_h(visit) == start_h
+    assert garage.planner.starts_early(visit) is (stays_s == 600)
+
+    garage.planner.remove(b"2")
+    assert garage.start_h(visit) == 6 - 1.1 - 1
 
 
 @pytest.mark.parametrize(("power_w", "needs_h"), [(11_000, 1.1), (3_667, 3.3)])
