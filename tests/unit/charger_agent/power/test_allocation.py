@@ -38,6 +38,23 @@ def test_power_rotates_sooner_to_a_waiting_car_that_has_not_charged_yet(has_char
     assert amperes(10, cars, turn_s) == [0, 10]
 
 
+@pytest.mark.parametrize(
+    ("ready_h", "other", "keeps_turn"),
+    [
+        pytest.param(3, {"needs_turns_from_s": 8 * 3_600}, True, id="the other has all night"),
+        pytest.param(3, {"needs_turns_from_s": 2 * 3_600}, False, id="both need their turns"),
+        pytest.param(3, {}, False, id="the other has named no time"),
+        pytest.param(5, {"needs_turns_from_s": 8 * 3_600}, False, id="not soon"),
+        pytest.param(1, {"needs_turns_from_s": 8 * 3_600}, False, id="its time has passed"),
+    ],
+)
+def test_car_that_must_be_ready_soon_gets_the_turns_of_one_that_has_time(
+    ready_h, other, keeps_turn
+):
+    cars = [car(limit_w=10 * AMPERE_W, ready_at_s=ready_h * 3_600), car(has_charged=True, **other)]
+    assert amperes(10, cars, 3_600) == ([10, 0] if keeps_turn else [0, 10])
+
+
 def test_with_enough_power_even_idle_and_slow_cars_get_their_full_rating():
     assert amperes(64, [car(is_resting=True), car(enough_w=AMPERE_W)]) == [32, 32]
 
