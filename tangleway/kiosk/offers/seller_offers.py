@@ -414,6 +414,7 @@ class SellerOffers:
             group=group,
             accepts_ready_by=details.get("ready_by") is not False,
             waits_for_sun=details.get("waits_for_sun") is True,
+            may_be_short=details.get("may_be_short") is True,
             time_zone=str(details.get("time_zone", "")),
         )
 

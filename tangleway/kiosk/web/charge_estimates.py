@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from charger_agent.drivers.plausibility import HIGH_VOLTAGE_PERCENT
 from charger_agent.power.forecast import CarLoad, latest_starts_s, plan_starts
-from charger_agent.power.planner import LARGE_CHARGE_WH, USUAL_POWER_W
+from charger_agent.power.planner import LARGE_CHARGE_WH, USUAL_POWER_W, with_time_to_share
 from ledger_core.units import S_PER_HOUR, US_PER_S, WH_PER_KWH
 from tangleway.capacity import QUARTER_S, QUARTERS_A_DAY
 from tangleway.kiosk.offers.quotes import ShownPrice
@@ -87,6 +87,7 @@ def _wait_s(quote: ShownPrice, car: CarLoad, *, now_us: int) -> float:
     if quote.waits_for_sun:
         return latest_starts_s([car], [car.outlet], dict).get(car.outlet, 0)
 
+    car = with_time_to_share(car) if quote.may_be_short else car
     quarter_us = QUARTER_S * US_PER_S
     first_us = now_us // quarter_us * quarter_us
     middles_us = (first_us + (2 * each + 1) * quarter_us // 2 for each in range(QUARTERS_A_DAY))
