@@ -75,7 +75,8 @@ class Forecasts:
     def _for_refusal(self, memory: DialogueState, call: Cfp) -> Forecast | None:
         """Give the places to the waiting cars in order, and return what is left for a buyer."""
         cars = self._cars()
-        ends_s = self._seller.charging_ends_s(cars)
+        all_leave_on_time = all(math.isfinite(car.leaves_s) for car in cars.values())
+        ends_s = {} if all_leave_on_time else self._seller.charging_ends_s(cars)
         places = (it for it in self._seller.queued_places if it.state is not PlaceState.FAULTED)
         free = sorted((self._free_in_s(it, ends_s.get(it.name, 0.0)), it.name) for it in places)
         if not free:
