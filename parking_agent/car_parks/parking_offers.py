@@ -188,15 +188,21 @@ class ParkingOffers:
         counter: Counter | None,
         present_s: int = 0,
         is_open_ended: bool = False,
+        is_way_out: bool = False,
     ) -> Terms | Refusal:
-        overstay_s = self._site.settings.pricing.overstay_s
+        limits_of = partial(
+            stay_limits,
+            overstay_s=self._site.settings.pricing.overstay_s,
+            is_open_ended=is_open_ended,
+            is_way_out=is_way_out,
+        )
         return self._place_offers.offer_or_refuse(
             memory,
             needs,
             counter,
             place=place,
             tariff=tariff,
-            limits_of=partial(stay_limits, overstay_s=overstay_s, is_open_ended=is_open_ended),
+            limits_of=limits_of,
             slice_of=self._site.settings.slice_of,
             present_s=present_s,
         )
@@ -257,6 +263,7 @@ class ParkingOffers:
             counter=counter,
             present_s=PAY_WITHIN_S,
             is_open_ended=call.is_open_ended and call.car is not None,
+            is_way_out=call.needs.time_s <= 0,
         )
         if isinstance(terms, Refusal):
             if not debt.amount:

@@ -136,6 +136,8 @@ def seller_with_journal(
     return "car_park", Service.PARK, seller
 
 
+CAR_PARK_DETAILS = {"lost_tickets": True, "exit_for_debt": True}
+
 ROLES = {ChargerSettings: "charger", ParkingSettings: "car_park", TollSettings: "toll"}
 """What the sellers are called in topics."""
 
@@ -155,7 +157,7 @@ async def open_shop(town: Town, settings: Settings, *, port: int = 0) -> AsyncIt
             endpoint=desk.endpoint,
             services=(service,),
             position_m=settings.position_m,
-            details={"lost_tickets": True} if hasattr(seller, "has_exit_sensor") else {},
+            details=CAR_PARK_DETAILS if hasattr(seller, "has_exit_sensor") else {},
         )
         async with beside(desk.run()) as serving:
             yield Shop(runtime, seller, desk, serving)
