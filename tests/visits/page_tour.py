@@ -46,6 +46,7 @@ LIKE_CHARGING = (
 LIKE_PARKED = (
     *("entering", "entry-refused", "parked-site-silent", "leaving", "unconfirmed", "settling"),
     *("left-on-promise", "exit-unknown", "left-unconfirmed", "said-left", "ticket-refused"),
+    *("left-for-free", "nothing-paid"),
 )
 
 
@@ -244,5 +245,5 @@ async def _toll(gallery, site):
     await payer.pay("Pay the toll")
     await until_state(payer.phone, "toll-paid")
     await gallery.keep(payer.phone, has_toll_pass=True)
-    for state in ("starting", "nothing-paid"):
+    for state in ("starting", "nothing-paid", "toll-refunded"):
         await gallery.keep_sale(payer.phone, state)

@@ -89,7 +89,7 @@ async def test_lost_ticket_has_its_fixed_price_and_is_named_on_the_receipt(site,
     driver.drive_up("exit")
     await driver.scan(EXIT)
     await driver.scan(driver.phone.link("I have no ticket"))
-    assert re.findall(r"\d+\.\d\d", driver.phone.text) == ["25.00"]
+    assert set(re.findall(r"\d+\.\d\d", driver.phone.text)) == {"25.00"}
     await driver.pay("open the exit", takes_s=5 * MINUTE)
     await driver.get_through()
     await driver.check_price(25, tolerance=0)

@@ -3,7 +3,7 @@
 import re
 
 from tests.visits.stage import visit
-from tests.visits.virtual_time import HOUR, rest
+from tests.visits.virtual_time import HOUR, rest, wait
 
 
 @visit(usual=10, checked="ocpp201")
@@ -38,13 +38,17 @@ async def test_the_receipt_is_found_while_another_car_charges_there(site):
 
 
 @visit(usual=3, drivers=["ocpp16"])
-async def test_outlet_page_shows_only_price_outlet_and_balance_above_the_charge_button(site):
-    await site.charger()
+async def test_outlet_page_shows_only_outlet_price_power_cable_and_balance_above_its_button(site):
+    await site.charger(kw=11)
     driver = await site.driver()
     await driver.scan(f"/card/{driver.code}")
     await driver.press("Use it")
     await driver.scan()
     above, _, below = driver.phone.text.partition("Charge for up to")
-    assert above.split() == f"0.40 €/kWh {site.name}, outlet 1 Your card holds 100.00 €.".split()
+    facts = "0.40 €/kWh 11.0 kW No cable detected Your card holds 100.00 €."
+    assert above.split() == f"{site.name}, outlet 1 {facts}".split()
     assert below.split()[0] == "80.00"
     assert driver.phone.button("Link a card")[1]["limit"] == "80"
+    await driver.plug()
+    await wait(10)
+    assert "Cable connected" in await driver.phone.open()

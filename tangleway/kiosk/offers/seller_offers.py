@@ -8,12 +8,12 @@ import secrets
 from collections import deque
 from contextlib import suppress
 from enum import Enum, auto
-from typing import NamedTuple
+from typing import NamedTuple, TypeGuard
 
 import msgspec
 
 from ledger_core import SUPPLY_MAX, TanglewayError, UnavailableError
-from ledger_core.units import US_PER_S
+from ledger_core.units import S_PER_DAY, US_PER_S
 from tangleway.buying import (
     KEY_DIGITS,
     SOLD_BY,
@@ -29,9 +29,10 @@ from tangleway.buying import (
     follow_seller,
 )
 from tangleway.kiosk.errors import KioskEmptyError
+from tangleway.kiosk.offers.named_sums import way_out_sum
 from tangleway.kiosk.offers.own_debts import owed_max, split_offer
 from tangleway.kiosk.offers.questions import SharedAnswers
-from tangleway.kiosk.offers.quotes import FORM_US, ShownPrice
+from tangleway.kiosk.offers.quotes import FORM_US, LEAVE_WITHIN_S, ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.negotiation import (
     DIALOGUE_SIZE,
@@ -392,6 +393,11 @@ class SellerOffers:
         if is_charge or stay:
             place = "" if offer.terms.is_paid_later else offer.terms.bay
         terms, _ = await split_offer(self._buyer.runtime, seller, offer)
+        button_sum = 0
+        if stay:
+            for_debt = details.get("exit_for_debt") is True
+            button_sum = way_out_sum(terms.tariff, speed=self._clock.speed, exit_for_debt=for_debt)
+        leave_within_s = details.get("leave_within_s")
         return ShownPrice(
             seller=seller,
             place=place,
@@ -416,6 +422,8 @@ class SellerOffers:
             waits_for_sun=details.get("waits_for_sun") is True,
             may_be_short=details.get("may_be_short") is True,
             time_zone=str(details.get("time_zone", "")),
+            button_sum=button_sum,
+            leave_within_s=leave_within_s if _is_usual_wait(leave_within_s) else LEAVE_WITHIN_S,
         )
 
     async def service_of(self, seller: str) -> Service:
@@ -576,6 +584,10 @@ class SellerOffers:
             at_most=at_most,
             group=group,
         )
+
+
+def _is_usual_wait(seconds: object) -> TypeGuard[int]:
+    return isinstance(seconds, int) and 0 < seconds <= S_PER_DAY
 
 
 def _stay_cost_max(terms: Terms, *, is_way_out: bool) -> int:

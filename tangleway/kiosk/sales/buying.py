@@ -291,6 +291,9 @@ class VisitorPurchases:
             )
             unbilled_wh = progress.energy_wh - latest.bill.usage.energy_wh
             energy_wh = live.purchases.energy_wh + unbilled_wh
+            before = live.progress and (live.progress.time_s, live.progress.has_begun)
+            if before != (progress.time_s, progress.has_begun):
+                live.time_counted_us = heard_us
             live.progress = msgspec.structs.replace(progress, cost=cost, energy_wh=energy_wh)
             live.obstacle = obstacle_of(progress)
             if progress.energy_wh:

@@ -10,14 +10,15 @@ from typing import NamedTuple
 import msgspec
 from aiohttp import web
 
-from ledger_core import TanglewayError
+from ledger_core import RefusedError, TanglewayError
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.cards.status import CardStatus, CardSummary, summary_of
 from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.offers.named_sums import TAP_TO_BILL_S, way_out_cost
 from tangleway.kiosk.offers.quotes import FORM_US, ShownPrice
-from tangleway.kiosk.offers.seller_offers import WAY_OUT_S
+from tangleway.kiosk.offers.seller_offers import QUOTE_S, WAY_OUT_S
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.phones import Phones, phone_of
@@ -90,6 +91,22 @@ class CardPayments:
         if money < self._price_min(quote):
             return StoredCard(summary, refusal=summary.refusal or Reason.LOW_CARD)
         return StoredCard(summary, money=money)
+
+    async def require_named_sum(self, quote: ShownPrice) -> None:
+        """Refuse the form of a way out whose button has named less than is due by now.
+
+        Raises:
+            RefusedError: The page must ask again.
+        """
+        if not quote.at_most or self._kiosk.now_us() < quote.shown_us + QUOTE_S * US_PER_S:
+            return
+        inside = (each for each in self._kiosk.sales.inside() if each.stay == quote.stay)
+        present = None
+        if (parked := next(inside, None)) is not None:
+            with suppress(TanglewayError):  # The sale says why the car park does not answer.
+                present = await self._kiosk.way_out(parked)
+        if present is not None and self._price_min(present) > quote.at_most:
+            raise RefusedError(Reason.MORE_IS_DUE)
 
     async def require_money(self, request: web.Request, card: str, quote: ShownPrice) -> None:
         """Refuse a card that cannot pay a price.
@@ -211,7 +228,9 @@ class CardPayments:
         if quote.service is Service.CHARGE:
             # The minimum may be a first slice, which a site makes smaller for a small card.
             return max(1, msgspec.structs.replace(quote.tariff, minimum=0).cost(Usage(energy_wh=1)))
-        time_s = S_PER_HOUR if quote.is_open_ended else quote.time_s
         if quote.stay:
-            time_s = max(0, self._kiosk.now_us() - quote.shown_us) // US_PER_S + in_s
+            in_s += max(0, self._kiosk.now_us() - quote.shown_us) // US_PER_S + TAP_TO_BILL_S
+            cost = way_out_cost(quote.tariff, in_s=round(in_s * self._kiosk.clock.speed))
+            return min(quote.at_most, max(1, cost))
+        time_s = S_PER_HOUR if quote.is_open_ended else quote.time_s
         return min(quote.at_most, max(1, quote.tariff.cost(Usage(time_s=time_s))))

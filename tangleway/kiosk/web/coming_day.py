@@ -26,6 +26,9 @@ TICK_HOURS = 6
 LABEL_WIDTH = 52
 """The room for an hour's name on the axis. [units of the SVG]"""
 
+LABEL_HEIGHT = 11
+"""The room for a price on the other axis. [units of the SVG]"""
+
 ENERGIES_WH = {str(kwh): kwh * 1_000 for kwh in (10, 20, 30, 40, 50, 60, 80, 100)}
 """The energies that a visitor can name, by their value in the form."""
 
@@ -45,6 +48,15 @@ class ComingDay(NamedTuple):
     rows: list[PriceRow]
     lowest: PriceRow
     highest: PriceRow
+    levels: list[tuple[int, str]]
+    """The height and name of the prices on the chart's axis."""
+    from_us: int
+    cheaper: PriceRow | None
+    """The lowest price, unless it holds now."""
+
+    def x_of(self, at_us: int) -> int:
+        """Return the position of a time in the chart; an earlier time is at its start."""
+        return max(0, at_us - self.from_us) * WIDTH // US_PER_DAY
 
 
 class ReadyChoices(NamedTuple):
@@ -67,11 +79,17 @@ def coming_day(quote: ShownPrice, words: Wording, *, now_us: int) -> ComingDay |
     def x_of(at_us: int) -> int:
         return (at_us - now_us) * WIDTH // US_PER_DAY
 
+    def y_of(price: int) -> int:
+        return HEIGHT - price * HEIGHT // highest
+
     rows = [
         PriceRow(words.time_of_day(at_us, zone), rate_text(ElementKind.ENERGY, price, words))
         for at_us, price in prices
     ]
-    steps = (f"H{x_of(at_us)}V{HEIGHT - price * HEIGHT // highest}" for at_us, price in prices)
+    steps = (f"H{x_of(at_us)}V{y_of(price)}" for at_us, price in prices)
+    lowest = min(amounts)
+    has_room = LABEL_HEIGHT <= y_of(lowest) <= HEIGHT - LABEL_HEIGHT
+    levels = (highest, lowest, 0) if has_room else (highest, 0)
     return ComingDay(
         outline=f"M0 {HEIGHT}{''.join(steps)}H{WIDTH}V{HEIGHT}Z",
         ticks=[
@@ -80,8 +98,11 @@ def coming_day(quote: ShownPrice, words: Wording, *, now_us: int) -> ComingDay |
             if not local.hour % TICK_HOURS and x_of(at_us) <= WIDTH - LABEL_WIDTH
         ],
         rows=rows,
-        lowest=rows[amounts.index(min(amounts))],
+        lowest=rows[amounts.index(lowest)],
         highest=rows[amounts.index(highest)],
+        levels=[(y_of(price), words.price(price)) for price in levels],
+        from_us=now_us,
+        cheaper=rows[amounts.index(lowest)] if amounts[0] > lowest else None,
     )
 
 
@@ -136,7 +157,11 @@ def check_ready_by(quote: ShownPrice, fields: Mapping[str, object], *, now_us: i
 
 
 def estimate_values(
-    quote: ShownPrice, fields: Mapping[str, object], *, balance: int | None, now_us: int
+    quote: ShownPrice,
+    fields: Mapping[str, object],
+    *,
+    balance: int | None,
+    now_us: int,
 ) -> dict[str, object]:
     """Return the values of `ready_by.html` for the choices in a form, or in a page's address.
 

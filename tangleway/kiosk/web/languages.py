@@ -115,9 +115,13 @@ class Wording:
     Args:
         locale: The visitor's language and region.
         currency: The network's currency.
+        zone: The kiosk's time zone; None for the machine's.
     """
 
-    def __init__(self, locale: Locale, currency: Currency = TOKENS) -> None:
+    def __init__(
+        self, locale: Locale, currency: Currency = TOKENS, *, zone: dt.tzinfo | None = None
+    ) -> None:
+        self._zone = zone
         self._locale = locale
         self._translations = translations_of(locale.language)
         self.language = locale.language
@@ -210,12 +214,12 @@ class Wording:
 
     def time_of_day(self, at_us: int, zone: dt.tzinfo | None = None) -> str:
         """Return hour and minute, by default in the kiosk's time zone. [µs since the Unix epoch]"""
-        moment = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone(zone)
+        moment = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone(zone or self._zone)
         return format_time(moment, "short", locale=self._locale)
 
     def day_and_time(self, at_us: int) -> str:
         """Return the date and `time_of_day`. [µs since the Unix epoch]"""
-        moment = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone()
+        moment = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone(self._zone)
         return f"{format_date(moment, 'medium', locale=self._locale)}, {self.time_of_day(at_us)}"
 
     def time(self, moment: dt.datetime) -> str:

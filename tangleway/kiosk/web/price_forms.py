@@ -2,12 +2,14 @@
 
 import secrets
 from collections.abc import Iterable
+from contextlib import suppress
 from hashlib import sha256
 
 import msgspec
 from msgspec.structs import replace
 
-from ledger_core import TOKEN
+from charger_agent.drivers.plausibility import HIGH_VOLTAGE_PERCENT
+from ledger_core import TOKEN, TanglewayError
 from ledger_core.units import US_PER_S, ceil_div
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
@@ -16,8 +18,9 @@ from tangleway.kiosk.web.coming_day import coming_day, ready_choices
 from tangleway.kiosk.web.forms import Seal
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.price_texts import price_texts, texts_beside_totals
-from tangleway.kiosk.web.stay_sign import sign_of
+from tangleway.kiosk.web.stay_sign import Arrival, sign_of
 from tangleway.negotiation import Service, Usage
+from tangleway.negotiation.terms import PERCENT
 
 NUMBER_SIZE = 16
 """The number of random bytes in a sale's name, so that nobody can guess it."""
@@ -62,8 +65,8 @@ class PriceForms:
         client = client if place else ""  # An entry waits for no questions about bays.
         return await self._kiosk.quote(seller, place, client=client, group=group)
 
-    async def place_values(self, quote: ShownPrice) -> dict[str, object]:
-        """Return what a price page says about an outlet or car park, whoever asks."""
+    async def place_values(self, quote: ShownPrice, *, client: str = "") -> dict[str, object]:
+        """Return what a price page says about an outlet, car park or gate, whoever asks."""
         plugged_s = None
         if quote.plugged_us is not None:
             plugged_s = max(0, self._kiosk.now_us() - quote.plugged_us) // US_PER_S
@@ -71,8 +74,19 @@ class PriceForms:
         is_stay = quote.service is Service.PARK
         return {
             "plugged_s": plugged_s,
+            "rated_w": quote.power_w * PERCENT // HIGH_VOLTAGE_PERCENT,
+            "tolls": {name: await self._toll(quote, name, client) for name in quote.toll_classes},
             "sells_lost_tickets": is_stay and await self._kiosk.sells_lost_tickets(quote.seller),
         }
+
+    async def _toll(self, quote: ShownPrice, vehicle_class: str, client: str) -> int | None:
+        """Return the toll of a class at a quote's gate; None if it names none. [base units]"""
+        if vehicle_class == quote.place:
+            return quote.at_most
+        with suppress(TanglewayError):
+            other = self.price_at(quote.seller, vehicle_class, client=client, group=quote.group)
+            return (await other).at_most
+        return None
 
     def form_values(
         self,
@@ -93,7 +107,8 @@ class PriceForms:
         is_charge = quote.service is Service.CHARGE
         bank = self._bank_form(replace(quote, by_cable=is_charge), phone, bank_payers)
         if not is_charge:  # Its price is known, and must be covered.
-            at_most = ceil_div(quote.at_most, CENT) * CENT
+            at_most = min(quote.at_most, quote.button_sum or quote.at_most)
+            at_most = ceil_div(at_most, CENT) * CENT
         else:
             at_most = min(quote.at_most, balance or quote.at_most)
             at_most = at_most // CENT * CENT or at_most  # Less than a hundredth stays as it is.
@@ -106,7 +121,9 @@ class PriceForms:
         may_wait = quote.accepts_ready_by and (day or quote.waits_for_sun)
         sign = None
         if quote.service is Service.PARK and not quote.stay:
-            sign = sign_of(tariff, words, is_whole=quote.is_whole_tariff)
+            sign = sign_of(
+                tariff, words, is_whole=quote.is_whole_tariff, arrival=self._arrival(quote)
+            )
         if sign:
             prices = texts_beside_totals(tariff, words)
         else:
@@ -122,6 +139,10 @@ class PriceForms:
             "seal": self._seal_new_sale(quote, phone),
             "bank": bank,
         }
+
+    def _arrival(self, quote: ShownPrice) -> Arrival | None:
+        """Return when a sign's stay begins; None on a faster clock, which has no time of day."""
+        return Arrival(quote.shown_us, quote.zone) if self._kiosk.clock.speed == 1 else None
 
     def _bank_form(self, quote: ShownPrice, phone: str, payers: Iterable[str]) -> BankForm | None:
         """Return the values of the form for bank cards; None if none is taken, or needed."""

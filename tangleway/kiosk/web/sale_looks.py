@@ -24,7 +24,12 @@ _STATES_BY_LOOK = {
         SaleState.WAITS_FOR_POWER,
         SaleState.WAITS_FOR_PRICE,
     },
-    StateLook("attention", "plug"): {SaleState.PLUG_IN, SaleState.CABLE_OUT, SaleState.REPLUG},
+    StateLook("attention", "plug"): {
+        SaleState.PLUG_IN,
+        SaleState.CABLE_OUT,
+        SaleState.REPLUG,
+        SaleState.ASKS_FOR_CAR,
+    },
     StateLook("attention", "pause"): {SaleState.PAUSED, SaleState.PRICE_RISEN},
     StateLook("attention", "card"): {SaleState.DUE, SaleState.DUE_AFTER_LEAVING},
     StateLook("attention", "info"): {SaleState.UNMETERED, SaleState.SAID_LEFT},
@@ -33,7 +38,9 @@ _STATES_BY_LOOK = {
         SaleState.EXIT_PAID,
         SaleState.TOLL_PAID,
         SaleState.LEFT_ON_PROMISE,
+        SaleState.LEFT_FOR_FREE,
     },
+    StateLook("attention", "refund"): {SaleState.TOLL_REFUNDED},
     StateLook("neutral", "cross"): {SaleState.NOTHING_PAID, SaleState.TICKET_REFUSED},
     StateLook("problem", "offline"): {
         SaleState.CHARGER_SILENT,

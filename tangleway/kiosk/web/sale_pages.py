@@ -14,6 +14,7 @@ from ledger_core.units import US_PER_S
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason, reason_of, translatable
+from tangleway.kiosk.sales.parked_cost import ParkedCost
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.running_cost import cost_now
 from tangleway.kiosk.sales.saved_sales import (
@@ -23,35 +24,48 @@ from tangleway.kiosk.sales.saved_sales import (
     VisitorSale,
     stay_after,
 )
+from tangleway.kiosk.sales.toll_passes import PASS_US
 from tangleway.kiosk.web.bank_pages import BankPages
 from tangleway.kiosk.web.cable_values import doubtful_gap, is_cable_hidden
 from tangleway.kiosk.web.card_pages import CardPages
 from tangleway.kiosk.web.charge_estimates import short_of_money_wh
 from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
-from tangleway.kiosk.web.phones import Phones, phone_of
+from tangleway.kiosk.web.phones import ONCE_S, Phones, phone_of
 from tangleway.kiosk.web.price_texts import present_rate
 from tangleway.kiosk.web.sale_looks import look_of
 from tangleway.kiosk.web.sale_states import HEADLINES, SaleState, sale_state
 from tangleway.kiosk.web.server import client_of
+from tangleway.kiosk.web.stay_values import stay_values
 from tangleway.negotiation import Service
 from tangleway.negotiation.endings import REPLUG_S
+
+FINAL = frozenset(
+    {
+        SaleState.PAID,
+        SaleState.NOTHING_PAID,
+        SaleState.LEFT_FOR_FREE,
+        SaleState.SAID_LEFT,
+        SaleState.TICKET_REFUSED,
+        SaleState.TOLL_PAID,
+        SaleState.TOLL_REFUNDED,
+    }
+)
+"""The states of ended sales. Their pages still change with a refund, or when a button expires."""
+
+OWING = frozenset({SaleState.DUE, SaleState.DUE_AFTER_LEAVING})
 
 REFRESH_S_BY_STATE = {
     SaleState.STOPPING: 2,
     SaleState.SETTLING: 2,
-    SaleState.PARKED: 60,
+    SaleState.ENTERING: 2,
+    SaleState.LEAVING: 2,
     SaleState.EXIT_PAID: 10,
-    SaleState.PAID: 0,
-    SaleState.NOTHING_PAID: 0,
-    SaleState.DUE: 0,
-    SaleState.DUE_AFTER_LEAVING: 0,
-    SaleState.EXIT_FREE: 0,
-    SaleState.SAID_LEFT: 0,
-    SaleState.TICKET_REFUSED: 0,
-    SaleState.TOLL_PAID: 0,
+    **dict.fromkeys((SaleState.PARKED, SaleState.EXIT_FREE, *OWING, *FINAL), 30),
 }
-"""The interval at which a page updates itself, where it is not `REFRESH_S`; 0 for never. [s]"""
+"""The interval at which a page updates itself, where it is not `REFRESH_S`. [s]"""
+
+PARKED = frozenset({SaleState.PARKED, SaleState.PARKED_SITE_SILENT})
 
 WAITING = frozenset({SaleState.WAITS_FOR_PRICE, SaleState.WAITS_FOR_SUN})
 
@@ -81,6 +95,8 @@ class SaleForm(msgspec.Struct, frozen=True):
     """The content of the forms on a sale's page."""
 
     number: str
+    named: int | None = None
+    """The sum on the button that ends a parked car's sale, if the page has one. [base units]"""
 
 
 class BarrierAnswer(NamedTuple):
@@ -176,12 +192,20 @@ class SalePages:
         )
         opening = self._opening_of(sale)
         has_ended = sale.stage is SaleStage.ENDED and not stay_after(sale)
-        return self._layout.render(
+        stay = stay_values(self._kiosk, sale, self._layout.wording(request), way_out=way_out)
+        form = SaleForm(sale.number, stay.named if state in PARKED else None)
+        values = self._progress_values(request, sale, live, state=state)
+        if state is SaleState.PARKED and stay.cost is not None:
+            values["cost"] = stay.cost
+        page = self._layout.render(
             request,
             SALE_TEMPLATES.get(sale.quote.service, "sale"),
             state=state,
             refresh_s=REFRESH_S if opening else REFRESH_S_BY_STATE.get(state, REFRESH_S),
+            is_final=state in FINAL and not opening,
+            has_fields=state in OWING and not opening,
             sale=sale,
+            stay=stay,
             other_parts=other_parts,
             total=sale.paid + sum(each.paid for each in other_parts),
             end_reason=_end_reason(sale),
@@ -190,15 +214,30 @@ class SalePages:
             reserved=self._cards.reserved_on_card(request),
             knows_card=known is not None and (has_ended or PARKED_BEFORE in request.query),
             was_parked_before=PARKED_BEFORE in request.query,
-            seal=self._seal.close(SaleForm(number=sale.number), phone_of(request)),
+            seal=self._seal.close(form, phone_of(request)),
             way_out=None if way_out is None else self._form_values(request, way_out, balance),
             trouble=trouble,
             has_toll_pass=has_toll_pass,
             exit_code=self._bank.exit_code(sale) if self._bank and is_inside else "",
-            **self._progress_values(request, sale, live, state=state),
+            **values,
             **self._barrier_values(sale, way_out),
             **refused,
         )
+        self._keep_card_for_retry(request, page, sale)
+        return page
+
+    def _keep_card_for_retry(
+        self, request: web.Request, page: web.Response, sale: VisitorSale
+    ) -> None:
+        """Let a phone that a barrier has just refused try again without the card's code."""
+        known = self._phones.card_cookie(request)
+        if known is None or (known.visit, known.card) != (sale.number, sale.payer):
+            return
+        is_at_entry = sale.quote.service is not Service.CHARGE and not sale.quote.stay
+        has_entered = isinstance(sale, StaySale) and (sale.stay or sale.left_us)
+        is_recent = self._kiosk.now_us() < sale.began_us + ONCE_S * US_PER_S
+        if is_at_entry and sale.was_refused and is_recent and not has_entered:
+            self._phones.keep_card(page, phone_of(request), known.card)
 
     def _progress_values(
         self, request: web.Request, sale: VisitorSale, live: LiveSale | None, *, state: SaleState
@@ -242,6 +281,7 @@ class SalePages:
         """Return the values with which a stay's page asks where the car is."""
         left_us = None if way_out is None else way_out.may_have_left_us
         return {
+            "toll_pass_until_us": sale.ended_us + PASS_US,
             "may_open_again": self._kiosk.may_open_again(sale),
             "may_enter_again": self._kiosk.may_enter_again(sale),
             "exit_failure": _exit_failure(sale),
@@ -268,6 +308,8 @@ class SalePages:
             page = self._ask_for_card(request, sale)
             page.set_status(HTTPStatus.FORBIDDEN)
             return page
+        if action == "stop" and await self._leave_or_ask_again(request, sale):
+            return await self.show(request, sale, notice=Reason.MORE_IS_DUE)
         if (live := self._kiosk.live(sale.number)) is not None:
             if action == "stop" and not sale.quote.stay:  # A way out ends by itself.
                 live.stop()
@@ -282,6 +324,18 @@ class SalePages:
             with suppress(TanglewayError):  # The button stays.
                 await self._kiosk.take_back_left(sale, client=client)
         raise web.HTTPSeeOther(f"/sale/{sale.number}")
+
+    async def _leave_or_ask_again(self, request: web.Request, sale: VisitorSale) -> bool:
+        """End a parked car's sale at the sum on its button; return whether the page asks again."""
+        named = (await self._form_in(request)).named
+        if (parked := ParkedCost.of(self._kiosk.live(sale.number), self._kiosk.clock)) is not None:
+            return named is None or not await parked.end_within(named, self._kiosk.journal)
+        if named is None or not isinstance(sale, StaySale) or sale.exit_paid_us:
+            return False
+        with suppress(TanglewayError):  # The sale has ended by itself, and its page says the rest.
+            way_out = await self._kiosk.way_out(sale)
+            return way_out is not None and way_out.at_most > 0
+        return False
 
     async def _enter_again(self, request: web.Request) -> web.Response:
         """Ask a car park to open its entry once more, because another car has taken the opening."""
@@ -315,11 +369,13 @@ class SalePages:
     async def _sale_in_form(self, request: web.Request) -> VisitorSale:
         """Return the sale whose page has sent a form; raise an `OldFormError` for other forms."""
         sale = await self._sale_of(request)
-        fields = await request.post()
-        form = self._seal.open(str(fields.get("seal", "")), phone_of(request), SaleForm)
-        if form.number != sale.number:
+        if (await self._form_in(request)).number != sale.number:
             raise OldFormError(Reason.OLD_PAGE)
         return sale
+
+    async def _form_in(self, request: web.Request) -> SaleForm:
+        fields = await request.post()
+        return self._seal.open(str(fields.get("seal", "")), phone_of(request), SaleForm)
 
     async def _sale_of(self, request: web.Request) -> VisitorSale:
         sale = await self._kiosk.sale(request.match_info["number"])

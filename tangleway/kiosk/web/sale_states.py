@@ -2,16 +2,17 @@
 
 from enum import StrEnum
 
-from ledger_core.units import S_PER_MINUTE, US_PER_S
+from ledger_core.units import US_PER_S
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason, reason_of, translatable
+from tangleway.kiosk.sales.closing import EXIT_OPENS_US
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.saved_sales import SaleStage, StaySale, VisitorSale
 from tangleway.kiosk.web.cable_values import is_cable_hidden
 from tangleway.negotiation import Service
 
-PAID_EXIT_US = 15 * S_PER_MINUTE * US_PER_S
-"""How long a paid exit waits for its car, unless the car park's settings say otherwise. [µs]"""
+CONFIRMING_US = 15 * US_PER_S
+"""How long the end of a parking sale may take before its page blames the ledger. [µs]"""
 
 
 class SaleState(StrEnum):
@@ -72,6 +73,7 @@ class SaleState(StrEnum):
     EXIT_PAID = "exit-paid"
     EXIT_UNKNOWN = "exit-unknown"
     """The car is inside, but the car park names no price."""
+    LEFT_FOR_FREE = "left-for-free"
     LEFT_UNCONFIRMED = "left-unconfirmed"
     SAID_LEFT = "said-left"
     """Only the driver or staff have reported that the car has left."""
@@ -79,6 +81,7 @@ class SaleState(StrEnum):
 
     # A toll.
     TOLL_PAID = "toll-paid"
+    TOLL_REFUNDED = "toll-refunded"
 
 
 HEADLINES = {
@@ -106,8 +109,8 @@ HEADLINES = {
     SaleState.STOPPING: translatable("Stopping"),
     SaleState.STOP_UNANSWERED: translatable("Not stopped yet"),
     SaleState.END_UNCONFIRMED: translatable("No connection"),
-    SaleState.ENTERING: translatable("The entry opens in a moment"),
-    SaleState.ENTRY_REFUSED: translatable("One moment"),
+    SaleState.ENTERING: translatable("Checking the entry"),
+    SaleState.ENTRY_REFUSED: translatable("The entry stays shut"),
     SaleState.PARKED: translatable("Parked"),
     SaleState.PARKED_SITE_SILENT: translatable("No connection"),
     SaleState.LEAVING: translatable("You pay now"),
@@ -118,10 +121,12 @@ HEADLINES = {
     SaleState.EXIT_FREE: translatable("Nothing to pay"),
     SaleState.EXIT_PAID: translatable("You have paid"),
     SaleState.EXIT_UNKNOWN: translatable("Parked"),
+    SaleState.LEFT_FOR_FREE: translatable("Have a good trip"),
     SaleState.LEFT_UNCONFIRMED: translatable("Ended"),
     SaleState.SAID_LEFT: translatable("Ended"),
     SaleState.TICKET_REFUSED: translatable("Nothing was paid"),
     SaleState.TOLL_PAID: translatable("The toll is paid: have a good trip"),
+    SaleState.TOLL_REFUNDED: translatable("The toll was refunded"),
 }
 """The first line and the title of the page in each state."""
 
@@ -161,7 +166,7 @@ def sale_state(
         if is_open and live is not None:
             return SaleState.STARTING if is_toll else _charge_state(live, now_us)
         if is_toll:
-            return SaleState.TOLL_PAID if sale.cost else SaleState.NOTHING_PAID
+            return _toll_state(sale)
         return SaleState.PAID if sale.paid else SaleState.NOTHING_PAID
 
     is_unsettled = sale.stage is SaleStage.BUYING and bool(sale.stay or sale.left_us)
@@ -176,12 +181,27 @@ def sale_state(
     return _ended_state(sale, is_partly_paid=is_partly_paid)
 
 
+def exit_waits_until_us(sale: StaySale) -> int:
+    """Return until when the exit opens for a way out that is paid. [µs since the Unix epoch]"""
+    # The kiosk has waited for the exit before it saved the time of the payment.
+    return sale.exit_paid_us - EXIT_OPENS_US + sale.quote.leave_within_s * US_PER_S
+
+
+def _toll_state(sale: VisitorSale) -> SaleState:
+    if not sale.cost:
+        return SaleState.NOTHING_PAID
+    return SaleState.TOLL_REFUNDED if 0 < sale.paid <= sale.refunded else SaleState.TOLL_PAID
+
+
 def _ended_state(sale: StaySale, *, is_partly_paid: bool) -> SaleState:
     if sale.quote.has_no_ticket and not (sale.paid or sale.left_us):
         return SaleState.TICKET_REFUSED
     if sale.is_said_left and sale.stay:
         return SaleState.SAID_LEFT
-    return SaleState.PAID if sale.paid or is_partly_paid else SaleState.NOTHING_PAID
+    if sale.paid or is_partly_paid:
+        return SaleState.PAID
+    is_free = sale.left_us and not (sale.refused_us or sale.unpaid)
+    return SaleState.LEFT_FOR_FREE if is_free else SaleState.NOTHING_PAID
 
 
 def _charge_state(live: LiveSale, now_us: int) -> SaleState:
@@ -236,10 +256,14 @@ def _parking_state(live: LiveSale, now_us: int) -> SaleState:
         return SaleState.LEFT_ON_PROMISE
     if sale.stage is SaleStage.PAYING:
         return SaleState.SETTLING
-    if live.awaits_payment:
-        return SaleState.ENTRY_REFUSED if live.entry_refusal else SaleState.UNCONFIRMED
+    if live.awaits_payment and live.entry_refusal:
+        return SaleState.ENTRY_REFUSED
+    if live.awaits_payment and now_us > live.payment_missing_since_us + CONFIRMING_US:
+        return SaleState.UNCONFIRMED
     if live.is_stopped.is_set():
         return SaleState.LEAVING
+    if live.awaits_payment:
+        return SaleState.STARTING
     if live.progress is None or not live.progress.has_begun:
         return SaleState.STARTING if sale.quote.stay else SaleState.ENTERING
     return SaleState.PARKED_SITE_SILENT if live.is_site_silent(now_us) else SaleState.PARKED
@@ -248,5 +272,5 @@ def _parking_state(live: LiveSale, now_us: int) -> SaleState:
 def _way_out_state(sale: StaySale, way_out: ShownPrice, now_us: int) -> SaleState:
     if way_out.at_most:
         return SaleState.DUE_AFTER_LEAVING if way_out.is_paid_later else SaleState.DUE
-    is_awaited = way_out.may_have_left_us is None and now_us < sale.exit_paid_us + PAID_EXIT_US
+    is_awaited = way_out.may_have_left_us is None and now_us < exit_waits_until_us(sale)
     return SaleState.EXIT_PAID if is_awaited else SaleState.EXIT_FREE

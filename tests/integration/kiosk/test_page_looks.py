@@ -65,9 +65,10 @@ class Shown:
         if file := self.gallery.files.get(request.path):
             kind = "text/css" if request.path.endswith("css") else "text/javascript"
             return web.Response(text=file, content_type=kind)
-        if request.path != "/" and request.method == "GET":
+        if request.path in {"/favicon.ico", "/logo"}:
             return web.Response(status=204)
         self.requests += 1
+        self.fields = dict(await request.post())
         if not self.html:
             return web.Response(status=502, text="The proxy reaches no kiosk.")
         return web.Response(text=self.html, content_type="text/html", headers=HEADERS)
@@ -171,7 +172,7 @@ async def test_running_page_keeps_the_focus_and_announces_only_a_new_state(galle
         await page.run(UPDATE)
         await until_shown(page, "Receipt")
         assert await page.run("document.activeElement === region")
-        assert await page.run("document.querySelector('main').dataset.refresh") is None
+        assert "€" in await page.run("region.innerText")
         assert page.trouble == []
 
 
@@ -268,4 +269,21 @@ async def test_estimate_follows_the_choice_and_keeps_the_typed_code(gallery, tmp
             choice.dispatchEvent(new Event("change", {bubbles: true}));""")
         assert "Charge now" in await until_shown(page, "Starts at about 22:00")
         assert await page.run("document.activeElement === choice")
+        assert await page.run("document.querySelector('[name=code]').value") == "7KQM"
+
+        await page.run("""
+            window.code = document.querySelector("[name=code]");
+            code.value = "7KQM-X4PB-9TRW";
+            code.dispatchEvent(new Event("input", {bubbles: true}));""")
+        await until(lambda: shown.fields.get("code") == "7KQM-X4PB-9TRW", "the card's estimate")
+        assert "estimate" in shown.fields
+
+
+async def test_another_vehicle_class_keeps_the_typed_code(gallery, tmp_path):
+    async with showing(gallery, tmp_path, "toll") as (page, shown):
+        await page.run("document.querySelector('[name=code]').value = '7KQM'")
+        shown.html = shown.html.replace("Pay the toll of 3.00", "Pay the toll of 7.00")
+        await tap(page, ".choices a:not([aria-current])")
+        await until_shown(page, "Pay the toll of 7.00")
+        assert await page.run("location.pathname") == "/at/gate/heavy"
         assert await page.run("document.querySelector('[name=code]').value") == "7KQM"

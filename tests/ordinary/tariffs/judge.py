@@ -4,6 +4,7 @@ import datetime as dt
 import re
 from collections import Counter
 from dataclasses import replace
+from functools import partial
 
 from tests.ordinary.tariffs.signs import DAY, HOUR, MINUTE, WEEK, Bands
 
@@ -30,6 +31,7 @@ def due(sign, arrival, stay_s):
 
 def page_faults(sign, arrival, text):
     """Return what is wrong with the prices in the text of an entry's page."""
+    text = re.sub(r"until (\d\d):(\d\d)", partial(_as_length, arrival), text)
     rows = _ROW.findall(text.replace("any length of stay", "over 0 min"))
     faults = [] if rows or _is_one_price(sign, arrival) else ["the page has no totals"]
     for word, hours, minutes, shown in rows:
@@ -41,6 +43,16 @@ def page_faults(sign, arrival, text):
             if (right := due(sign, arrival, each)) != cents_in(shown)
         ]
     return faults
+
+
+def _as_length(arrival, time_of_day):
+    """Return the words for the longest stay that ends before the next such time of day."""
+    start = arrival.astimezone(dt.UTC).replace(second=0, microsecond=0)
+    for minutes in range(1, 25 * 60):
+        local = (start + dt.timedelta(minutes=minutes)).astimezone(arrival.tzinfo)
+        if f"until {local:%H:%M}" == time_of_day[0]:
+            return f"up to {minutes - 1} min"
+    raise AssertionError(f"no such time: {time_of_day[0]}")
 
 
 def cents_in(text):

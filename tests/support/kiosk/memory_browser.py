@@ -49,6 +49,10 @@ class Page(HTMLParser):
         super().__init__()
         self.html, self.address, self.status, self.reloads = html, address, status, reloads
         self.state = ""
+        self.updates = False
+        """Whether the script would update the page."""
+        self.onward = ""
+        """The other site to which the page leads at once."""
         self.sums: dict[str, int] = {}
         self.forms: list[Form] = []
         self.links: dict[str, str] = {}
@@ -78,7 +82,8 @@ class Page(HTMLParser):
             self.sums[values["data-sum"]] = int(values["data-amount"])
         if tag == "main":
             self.state = values.get("data-state", "")
-            self.reloads = self.reloads or "data-refresh" in values
+            self.reloads = self.reloads or 'http-equiv="refresh"' in self.html
+            self.updates = "data-refresh" in values
         elif tag == "section":
             self._list_start = len(self._texts)
         elif tag == "form":
@@ -153,6 +158,7 @@ class Browser:
 
     def __init__(self, server: Callable[[], web.Server], *, language: str = "en") -> None:
         self._server, self.language = server, language
+        self.headers: dict[str, str] = {}
         self.cookies: dict[str, str] = {}
         self.history: list[Page] = []
         self._latest: Request = ("/", None)
@@ -172,6 +178,7 @@ class Browser:
             self.history.append(self.page)
         self._latest = request
         self.page = Page(html, address=request[0], status=status, reloads="Refresh" in headers)
+        self.page.onward = headers.get("Refresh", "").partition("url=")[2]
         return self.text
 
     async def reload(self) -> str:
@@ -219,6 +226,7 @@ class Browser:
             "Cookie: " + "; ".join(f"{name}={value}" for name, value in self.cookies.items()),
             "Content-Type: application/x-www-form-urlencoded",
             f"Content-Length: {len(body)}",
+            *(f"{name}: {value}" for name, value in self.headers.items()),
             "Connection: close",
             "",
             body,

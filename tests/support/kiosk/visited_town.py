@@ -1,5 +1,6 @@
 """A town in memory that counts in euros: two outlets, a car park, a toll gate, and their kiosk."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
@@ -15,8 +16,10 @@ from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.policy import Pricing
 from ledger_core import TOKEN, Currency, remembered_signatures
 from parking_agent import ParkingPricing, TollPricing
+from scenarios.simulation.clock import SimulatedClock
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import KioskSettings
+from tangleway.kiosk.bank.setup import bank_payments, bank_sales
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.desk import Desk, DeskAnswer, DeskRequest
 from tangleway.kiosk.kiosk import Kiosk
@@ -24,9 +27,10 @@ from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.rfid.presented_ids import PresentedId
 from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.web.pages import Pages
-from tangleway.negotiation import DialogueState
+from tangleway.negotiation import DialogueState, HourPrice, Tariff
 from tangleway.runtime import Refunds
 from tests.support.kiosk.memory_browser import HOST, ORIGIN, Browser
+from tests.support.kiosk.stripe_checkout import Checkout, checkout
 from tests.support.kiosk.town_kiosk import KilledError
 from tests.support.town import memory_ledger, shops
 from tests.support.town.shopper import shopper
@@ -61,6 +65,7 @@ class VisitedTown:
     kiosk: Kiosk
     cards: PrepaidCards
     ids: LinkedIds
+    stripe: Checkout | None = None
 
     def __init__(
         self, town: Town, folder: Path, sellers: dict[str, Settings], details: dict[str, dict]
@@ -162,7 +167,10 @@ class VisitedTown:
     @asynccontextmanager
     async def _kiosk(self) -> AsyncIterator[None]:
         sellers = tuple(self.shops)
-        settings = KioskSettings(card="", sellers=sellers, address=ORIGIN, up_to=80 * TOKEN)
+        stripe = self.stripe.settings(self._folder) if self.stripe else {}
+        settings = KioskSettings(
+            card="", sellers=sellers, address=ORIGIN, up_to=80 * TOKEN, **stripe
+        )
         assert settings.host == HOST
         with suppress(KilledError):
             async with shopper(self.town, "kiosk") as at:
@@ -170,11 +178,16 @@ class VisitedTown:
                 self.cards = PrepaidCards(runtime.journal, secret=SECRET, clock=self.clock)
                 self.ids = LinkedIds(runtime.journal, clock=self.clock, secret=SECRET)
                 buyer = CardBuyer(runtime, at.desk)
-                opening = Kiosk.open(buyer, self.cards, sellers=sellers, up_to=settings.up_to)
-                async with opening as self.kiosk:
+                async with (
+                    bank_payments(settings, runtime, self.cards) as payments,
+                    Kiosk.open(
+                        buyer, payments or self.cards, sellers=sellers, up_to=settings.up_to
+                    ) as self.kiosk,
+                    bank_sales(self.kiosk, payments, runtime, secret=SECRET) as bank,
+                ):
                     self._desk = Desk(self.cards, CardReaders(self.kiosk, self.ids), self.kiosk)
                     more = {"settings": settings, "secret": SECRET, "receipts": self._folder}
-                    pages = Pages(self.kiosk, self.cards, self.ids, **more)
+                    pages = Pages(self.kiosk, self.cards, self.ids, bank=bank, **more)
                     self._runner = web.AppRunner(pages.application(), access_log=None)
                     await self._runner.setup()
                     try:
@@ -184,6 +197,13 @@ class VisitedTown:
                 raise KilledError
 
 
+def _town_in_loops_time(began_us: int) -> Town:
+    loop = asyncio.get_running_loop()
+    clock = SimulatedClock(loop, began_us=began_us, began_simulated_s=0, speed=1)
+    with patch("tests.support.town.town.ManualClock", lambda **_: clock):
+        return Town()
+
+
 @asynccontextmanager
 async def visited_town(
     folder: Path,
@@ -191,6 +211,10 @@ async def visited_town(
     fee_cents: int = 0,
     hour_cents: int = 600,
     time_zone: str = "",
+    parking: Tariff | None = None,
+    has_night_price: bool = False,
+    has_bank: bool = False,
+    began_us: int = 0,
 ) -> AsyncIterator[VisitedTown]:
     """Run some of the sellers `mill`, `square` and `gate` and their kiosk, while time passes.
 
@@ -198,31 +222,48 @@ async def visited_town(
         fee_cents: The start fee of a charge. A minute of charging costs about 0.37 €.
         hour_cents: The price of an hour in the car park.
         time_zone: The zone that the sellers name.
+        parking: The car park's tariff, in place of `hour_cents`.
+        has_night_price: Whether energy costs half from 22:00 to 06:00 UTC.
+        began_us: The time at the start, if the running loop skips idle time by itself.
     """
     prices = {"energy": 2 * TOKEN} | ({"flat": fee_cents * CENT} if fee_cents else {})
-    hour = tariff(time=hour_cents * CENT, parking_time=hour_cents * CENT)
+    hour = parking or tariff(time=hour_cents * CENT, parking_time=hour_cents * CENT)
     tolls = {name: cents * CENT for name, cents in TOLLS.items()}
+    night = {}
+    if has_night_price:
+        night = {
+            "follows_clock": True,
+            "hours": (HourPrice(from_hour=22, until_hour=6, percent=50),),
+        }
     settings = {
         "mill": charger(
             outlets=tuple(OutletSettings(name=each) for each in OUTLETS),
-            pricing=Pricing(tariff=tariff(**prices), load_percent=0),
+            pricing=Pricing(tariff=tariff(**prices), load_percent=0, **night),
         ),
         "square": car_park(bays=4, pricing=ParkingPricing(tariff=hour, occupancy_percent=0)),
         "gate": gate(pricing=TollPricing(classes=tolls)),
     }
     zone = {"time_zone": time_zone} if time_zone else {}
-    details = {"mill": {"places": list(OUTLETS)} | zone, "square": {}, "gate": {"classes": tolls}}
+    details = {
+        "mill": {"places": list(OUTLETS)} | zone,
+        "square": {"exit_for_debt": True},
+        "gate": {"classes": tolls},
+    }
 
     with patch.object(memory_ledger, "SUPPLY", FUNDS):
-        town = Town(speed=1.0)
+        town = _town_in_loops_time(began_us) if began_us else Town(speed=1.0)
     await town.grant("kiosk", FUNDS)
     async with AsyncExitStack() as stack:
         stack.enter_context(remembered_signatures())
         stack.enter_context(patch.object(Environment, "compile", _compile_once))
         stack.enter_context(patch.object(SimulatedCharger, "capabilities", frozenset()))
         stack.enter_context(patch.object(shops, "seller_of", shops.seller_with_journal))
-        await stack.enter_async_context(town.playing(10**7, step_s=0.5))
+        if not began_us:
+            await stack.enter_async_context(town.playing(10**7, step_s=0.5))
         visited = VisitedTown(town, folder, {name: settings[name] for name in sellers}, details)
+        if has_bank:
+            stripe = checkout(lambda: town.clock.now_us() / 1e6)
+            visited.stripe = await stack.enter_async_context(stripe)
         stack.push_async_callback(visited.kill)
         await visited.restart(with_sellers=True)
         yield visited

@@ -21,7 +21,7 @@ const CODE_LENGTH = 12;
 const PAY_BUTTON = "button[data-sum=pays]";
 
 const main = document.querySelector("main");
-const unsent = document.querySelector("footer template").content.firstElementChild;
+const unsent = note(document.body.dataset.unsent, { id: "unsent", className: "check wrong" });
 let ignoresTapsUntil = document.getElementById("status") ? performance.now() + DOUBLE_TAP_MS : 0;
 let timer;
 let latestRequest = 0;
@@ -31,12 +31,16 @@ let estimatedForm = null;
 // A form that may have arrived. It keeps its seal, so that another tap cannot pay a second time.
 let unansweredForm = null;
 
-async function fetchPage(address, { body, withinMs = ANSWER_MS } = {}) {
+function note(text, properties) {
+  return Object.assign(document.createElement("p"), { textContent: text, ...properties });
+}
+
+async function fetchPage(address, { body, headers, withinMs = ANSWER_MS } = {}) {
   const aborter = new AbortController();
   const timeout = setTimeout(() => aborter.abort(), withinMs);
   try {
     const method = body ? "POST" : "GET";
-    const response = await fetch(address, { method, body, signal: aborter.signal });
+    const response = await fetch(address, { method, body, headers, signal: aborter.signal });
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
     // Without a state, it is a proxy's error page.
     const isOwn = page.querySelector("main[data-state]") || response.headers.has("Refresh");
@@ -123,6 +127,12 @@ function focusOn(target) {
   target.focus();
 }
 
+function copyFrom(page) {
+  morph(main, page.querySelector("main"));
+  morph(document.querySelector("footer nav"), page.querySelector("footer nav"));
+  document.title = page.title;
+}
+
 function showPage(page) {
   const hadFocus = main.contains(document.activeElement);
   const isNewState = main.dataset.state !== page.querySelector("main").dataset.state;
@@ -130,8 +140,7 @@ function showPage(page) {
     unsent.remove();
     unansweredForm = null;
   }
-  morph(main, page.querySelector("main"));
-  document.title = page.title;
+  copyFrom(page);
 
   // A page without a live region announces its new state by focusing its heading.
   const status = document.getElementById("status");
@@ -154,11 +163,12 @@ async function load() {
   const form = estimatedForm?.isConnected ? estimatedForm : null;
   const body = form && fieldsOf(form);
   body?.set("estimate", "");
-  const answer = await fetchPage(location.href, { body });
+  const answer = await fetchPage(location.href, { body, headers: { "Kiosk-Update": "1" } });
   if (number !== latestRequest) return;
 
   if (!answer) {
-    document.getElementById("age")?.removeAttribute("hidden");
+    const age = document.getElementById("age-status");
+    if (age && !age.firstChild) age.append(note(age.dataset.age, { className: "check" }));
     form?.querySelector(".estimate")?.replaceChildren();
   } else if (answer.response.redirected || answer.response.headers.has("Refresh")) {
     location.replace(answer.response.url);
@@ -194,7 +204,7 @@ async function send(form, button) {
     showAnswer(answer);
   } else {
     form.prepend(unsent);
-    unsent.focus();
+    focusOn(unsent);
   }
   schedule();
 }
@@ -215,9 +225,7 @@ function showAnswer({ response, page }) {
   // Back and reload then load a page, and do not send the form again.
   if (response.url !== location.href) history.pushState(null, "", response.url);
   main.replaceChildren();
-  morph(main, page.querySelector("main"));
-  morph(document.querySelector("footer nav"), page.querySelector("footer nav"));
-  document.title = page.title;
+  copyFrom(page);
   focusOn(main.querySelector("[autofocus]") ?? main.querySelector("h1"));
 }
 
@@ -235,6 +243,13 @@ document.addEventListener("input", ({ target }) => {
 });
 document.addEventListener("click", (event) => {
   if (event.isTrusted && performance.now() < ignoresTapsUntil) event.preventDefault();
+  // Another vehicle class is shown in place, so that a typed code stays.
+  const choice = event.target.closest(".choices a");
+  if (choice && !event.defaultPrevented) {
+    event.preventDefault();
+    history.replaceState(null, "", choice.href);
+    load();
+  }
 });
 document.addEventListener("submit", (event) => {
   if (event.target.method !== "post") return;

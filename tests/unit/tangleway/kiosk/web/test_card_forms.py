@@ -114,7 +114,7 @@ async def test_toll_class_and_choices_survive_a_card_that_is_too_small(tmp_path:
     async with visited_town(tmp_path, "gate") as town:
         phone = town.phone()
         await phone.open("/at/gate")
-        await phone.follow("heavy")
+        await phone.follow("heavy 7.00 €")
         refusal = await phone.tap("Pay the toll", code=await town.card(300), remember="on")
         assert "That card holds 3.00 €" in refusal
         assert phone.page.forms[0].fields["remember"]
