@@ -1,11 +1,14 @@
 """Random scenarios: visitors tap through charging, parking, tolls and links on the kiosk's pages.
 
 They tap twice, reload, go back, change phones, and try cards that are low, blocked or closed, while
-the site restarts and staff refund. A visitor uses only what a page offers, and must get through.
-Each page is compared with the journal (`page_judge.py`), and each promised sum with the final bill.
+the site restarts and staff refund. They also pay by bank card or badge, choose "ready by", park for
+hours at one of three tariffs, and tap on pages that are minutes old. A visitor uses only what a
+page offers, and must get through. Each page is compared with the journal (`page_judge.py`) and the
+car park's sign, and the sum on each tapped button with the final bill.
 """
 
 import asyncio
+import datetime as dt
 import random
 import re
 from collections import Counter
@@ -18,11 +21,12 @@ import pytest
 
 from tangleway.kiosk.desk import BlockCard, CloseCard, JoinCards, PayOutCard
 from tangleway.kiosk.sales import queries
+from tangleway.kiosk.sales.parked_cost import ParkedCost
 from tangleway.kiosk.web import link_pages, sale_pages
 from tangleway.kiosk.web.card_payments import CardPayments
 from tangleway.kiosk.web.link_states import LinkState
 from tangleway.runtime import Telemetry, end_tasks
-from tests.support.kiosk.memory_browser import Page
+from tests.support.kiosk.memory_browser import ORIGIN, Form, Page
 from tests.support.kiosk.page_judge import (
     CENT,
     Books,
@@ -31,26 +35,41 @@ from tests.support.kiosk.page_judge import (
     cents_in,
     false_claims,
 )
+from tests.support.kiosk.parking_signs import HOUR_CENTS, SIGNS, ParkingSign
 from tests.support.kiosk.stored_sales import saved_sales
 from tests.support.kiosk.visited_town import OUTLETS, TOLLS, VisitedTown, visited_town
 from tests.support.shares import slow_after
+from tests.visits.virtual_time import HOUR, MINUTE, SkippingLoop, rarer
 
 PATIENCE = 60
 """How many pages a visitor reads for one step, before that counts as a dead end."""
 
-HOUR_CENTS = 1_200
+EVENING_US = 1_800_049_200 * 10**6
+"""21:40 UTC, twenty minutes before the night price."""
+
+ENTRY_S = 15
+"""How far the time of an entry can be from the moment at which its visitor sees the sale."""
+
+OUTAGE_S = 120
+"""The most time of a stay that a restart of the car park makes free."""
 
 LATE_CENTS = 10
 """What a charge or a stay can cost between a page and the tap on its button, and in rounding."""
 
-OVER = {"paid", "nothing-paid", "toll-paid"}
+OVER = {"paid", "nothing-paid", "toll-paid", "toll-refunded"}
+
+ASKS_AGAIN = re.compile("More is due by now|This page was too old|cannot be ready in time")
 
 
 class Day:
     """The town of one seed, with the judge's notes."""
 
-    def __init__(self, town: VisitedTown, seed: int) -> None:
-        self.town, self.chance = town, random.Random(seed)
+    def __init__(self, town: VisitedTown, chance: random.Random, sign: ParkingSign) -> None:
+        self.town, self.chance, self.sign = town, chance, sign
+        self.outages = 0
+        """How often the sellers were restarted."""
+        self.leaving: dict[str, int] = {}
+        """The sum on the last button that a parked car's visitor has tapped to leave. [cents]"""
         self.turn = asyncio.Lock()
         """Held during a request, so that no restart cuts it off."""
         self.free_outlets = list(OUTLETS)
@@ -78,6 +97,7 @@ class Day:
                 seller = chance.choice([*town.shops, "", "", ""])
                 if not seller:
                     is_whole_site = chance.random() < 0.5
+                    self.outages += is_whole_site
                     await town.restart(off_s=chance.choice((0, 3, 20)), with_sellers=is_whole_site)
                 else:
                     await town.refund(seller, chance.randint(1, 30))
@@ -86,7 +106,12 @@ class Day:
         books = await self.books()
         for number, sale in books.sales.items():
             paid = sale["paid"] // CENT
-            assert paid >= self.at_least.get(number, 0), f"a running cost was above {paid} cents"
+            # A restart ends a parking sale at its last bill, and the way out pays the rest.
+            is_cut = sale.get("is_ended_by_restart") or (self.outages and "stay" in sale)
+            at_least = 0 if is_cut else self.at_least.get(number, 0)
+            assert paid >= at_least, f"a running cost was above {paid} cents"
+            if sale.get("left_us") or sale.get("exit_paid_us"):
+                self.promise(number, self.leaving.get(number, paid))
             assert paid <= self.at_most.get(number, paid), f"{paid} cents are more than promised"
         for card, details in books.cards.items():
             given = -sum(min(0, each["amount"]) for each in details.get("transfers", ()))
@@ -103,6 +128,8 @@ class Visitor:
         """The hash of each card, by its code."""
         self._rich = self._typed = self._meant = self._badge = ""
         self._log: list[str] = []
+        self._shown_s = 0.0
+        """When the phone has loaded its page."""
 
     @property
     def page(self) -> Page:
@@ -130,6 +157,7 @@ class Visitor:
             await request()
             after = await day.books()
         page = phone.page
+        self._shown_s = self._town.clock.story_s()
         self._log.append(f"{page.address[:40]} [{page.state}] {page.text}")
         day.states[page.state] += 1
 
@@ -202,30 +230,80 @@ class Visitor:
         """Try cards on a form until one pays, or two together, and the sale's page appears."""
         codes = [*await self._bad_cards(price_cents), self._rich]
         before = self._number
+        by_bank = self.page.form_with("Pay by card") and self._chance.random() < 0.5
+        button = "Pay by card" if by_bank else button
+        await self._hesitate()
         for _ in range(PATIENCE):
-            if self._number and self._number != before:
-                return
             found = self.page.form_with(button)
             assert found is not None, "dead end: the form is gone"
-            form, _ = found
-            (label,) = (each for each in form.buttons if each.startswith(button))
-            limits = cents_in("{}", label) or cents_in("you pay: at most {}", self.page.panel)
-            shares = [each for each in form.buttons if re.match("Pay with both|Add it", each)]
-            if shares and self._chance.random() < 0.8:
-                (moved,) = cents_in("can add {}", self.page.panel)
-                self._day.agreed[self._cards[self._typed]] += moved
-                await self._tap(shares[0])
-            elif "code" in form.inputs:
-                assert codes, "dead end: a card with enough money is refused"
-                remembers = "remember" in form.inputs and self._chance.random() < 0.4
-                ticks = {"remember": "on"} if remembers else {}
-                await self._tap(button, code=codes.pop(0), **ticks)
-            else:
-                await self._tap(button)
+            label = await self._fill_in(found[0], button, codes)
             if self._number and self._number != before:
-                for cents in limits:
-                    self._day.promise(self._number, cents)
+                (cents,) = cents_in("{}", label)
+                self._day.promise(self._number, cents)
+                return
         raise AssertionError("dead end: the form refuses every card")
+
+    async def _fill_in(self, form: Form, button: str, codes: list[str]) -> str:
+        """Send a form that pays, with the next of some codes; return the tapped button's text."""
+        chance = self._chance
+        typed = {}
+        if "ready_by" in form.inputs and chance.random() < 0.7:
+            typed = {
+                "ready_by": chance.choice(("23:00", "07:00")),
+                "kwh": chance.choice(("", "10")),
+            }
+            self._day.states["ready by"] += 1
+        shares = [each for each in form.buttons if re.match("Pay with both|Add it", each)]
+        if button == "Pay by card":
+            await self._pay_at_the_bank(**typed)
+        elif shares and chance.random() < 0.8:
+            (moved,) = cents_in("can add {}", self.page.panel)
+            self._day.agreed[self._cards[self._typed]] += moved
+            await self._tap(button := shares[0])
+        elif "code" in form.inputs:
+            assert codes, "dead end: a card with enough money is refused"
+            if "remember" in form.inputs and chance.random() < 0.4:
+                typed["remember"] = "on"
+            if "ready_by" in typed:
+                form = await self._estimate(code=codes[0], **typed)
+            await self._tap(button, code=codes[0], **typed)
+            if not ASKS_AGAIN.search(self.page.panel):
+                del codes[0]
+        else:
+            await self._tap(button, **typed)
+        return next(each for each in form.buttons if each.startswith(button))
+
+    async def _estimate(self, **typed: str) -> Form:
+        """Ask when a typed card would start; return the new form, whose button names its money."""
+        form, _ = self.page.form_with("Charge for")
+        request = form.action, form.fields | typed | {"estimate": ""}
+        await self._see(lambda: self._phone.open(*request), typed=typed["code"])
+        for cents in cents_in("That card holds {}", self.page.panel):
+            assert cents_in("Charge for up to {}", self.page.panel) == [min(cents, 8_000)]
+        return self.page.form_with("Charge for")[0]
+
+    async def _pay_at_the_bank(self, **typed: str) -> None:
+        stripe = self._town.stripe
+        await self._see(lambda: self._phone.tap("Pay by card", **typed))
+        if not self.page.onward:
+            return
+        session = stripe.sessions[self.page.onward.rpartition("/")[2]]
+        await self._town.clock.sleep(self._chance.uniform(5, 90))
+        stripe.authorise(session)
+        self._day.states["by bank card"] += 1
+        await self._open(session.order["success_url"].removeprefix(ORIGIN))
+        for _ in range(PATIENCE):
+            if self._number:
+                return
+            assert self.page.reloads, "dead end: a bank payment leads to no sale"
+            await self._town.clock.sleep(2)
+            await self._open(self.page.address)
+
+    async def _hesitate(self) -> None:
+        """Now and then, leave the page as it is for some minutes before the next tap."""
+        if self._chance.random() < 0.35:
+            await self._town.clock.sleep(self._chance.choice((50, 170, 170, 400, 25 * MINUTE)))
+            self._day.states["old page"] += 1
 
     async def _find_on_other_phone(self, address: str, button: str) -> None:
         """Go on with the second phone, which may have to ask for the card that has paid."""
@@ -267,10 +345,12 @@ class Visitor:
             if not is_plugged:
                 await self._wait_for({"plug-in"} | OVER)
                 await town.plug(outlet)
-            await self._wait_for({"charging"} | OVER)
+            await self._wait_for({"charging", "waits-for-price"} | OVER)
+            if self.page.state == "waits-for-price":
+                await self._end_the_wait()
             await town.clock.sleep(chance.uniform(5, 60))
             number = self._number
-            if chance.random() < 0.4:
+            if chance.random() < 0.4 and await self._is_by_prepaid_card():
                 await self._find_on_other_phone(address, "Show the charge")
             if self._number != number:  # The card has run out meanwhile.
                 assert (await self._day.books()).sales[number]["stage"] != "buying"
@@ -285,35 +365,85 @@ class Visitor:
                 await town.plug(outlet, is_in=False)
             await self._wait_for(OVER)
 
+    async def _end_the_wait(self) -> None:
+        """Tap "Charge now", or come back when the page has said that the car starts."""
+        if self._chance.random() < 0.5:
+            await self._tap("Charge now")
+        else:
+            await self._town.clock.sleep(max(0, self._seconds_until("Starts at about")) + MINUTE)
+            await self._open(self.page.address)
+        await self._wait_for({"charging"} | OVER)
+
+    def _seconds_until(self, label: str) -> float | None:
+        """Return how far the page's time of day after a label is from now; None without one."""
+        if (found := re.search(rf"{label} (\d\d):(\d\d)", self.page.panel)) is None:
+            return None
+        now = dt.datetime.fromtimestamp(self._town.clock.now_us() / 1e6).astimezone()
+        shown = now.replace(hour=int(found[1]), minute=int(found[2]), second=0, microsecond=0)
+        return ((shown - now).total_seconds() + 12 * HOUR) % (24 * HOUR) - 12 * HOUR
+
+    async def _is_by_prepaid_card(self) -> bool:
+        return (await self._day.books()).sales[self._number]["payer"] in self._hashes
+
     async def _park(self) -> None:
         town, chance = self._town, self._chance
         await self._open("/at/square")
         await self._pay("Park for", HOUR_CENTS)
-        came_s = town.clock.story_s() - 10
+        came_s = town.clock.story_s()
         await self._wait_for({"parked", "due", "exit-free", "nothing-paid"})
         if self.page.state == "nothing-paid":  # A restart has cut the entry short.
             return
-        await town.clock.sleep(chance.uniform(10, 120))
-        if chance.random() < 0.4:
+        stays_s = chance.choice((120, 120, 400, 400, 400, 3 * HOUR)) * chance.uniform(0.4, 1)
+        self._day.states["hours"] += stays_s > HOUR
+        await town.clock.sleep(stays_s)
+        if chance.random() < 0.4 and await self._is_by_prepaid_card():
             await self._find_on_other_phone("/exit/square", "Show my parking")
         else:
             await self._open("/exit/square")
 
         for _ in range(PATIENCE):
             await self._wait_for({"parked", "due", "exit-free"} | OVER)
-            parked_cents = (town.clock.story_s() - came_s) * HOUR_CENTS / 3_600
-            shown = sum(self.page.sums.get(each, 0) for each in ("cost", "due", "paid")) // CENT
-            assert shown <= parked_cents + LATE_CENTS, "false: more than the time costs"
+            self._compare_with_the_sign(self._shown_s - came_s)
             if self.page.state in OVER:
                 return
             if self.page.state == "parked":
-                await self._tap("I am at the exit")
-                assert self.page.state != "parked", "false: the tap seems to have failed"
+                await self._end_the_stay(came_s)
             elif self.page.state == "exit-free":
+                await self._hesitate()
                 await self._tap("Open the exit")
             else:
                 await self._pay_at_the_exit()
         raise AssertionError("dead end: the car is locked in")
+
+    def _compare_with_the_sign(self, stayed_s: float) -> None:
+        """Judge the sums and the times on the page of a parked car."""
+        page, price = self.page, self._day.sign.price
+        free_s = ENTRY_S + OUTAGE_S * self._day.outages
+        shown = sum(page.sums.get(each, 0) for each in ("cost", "due", "paid")) // CENT
+        assert shown <= price(stayed_s + ENTRY_S) + 2, "false: more than the time costs"
+        if page.state in OVER:
+            return
+        assert shown >= price(max(1, stayed_s - free_s)) - 2, "false: less than the time costs"
+        entered_s = self._seconds_until("Entered")
+        assert -MINUTE - ENTRY_S < entered_s + stayed_s < ENTRY_S, "false: the time of the entry"
+        if (in_s := self._seconds_until("From")) is not None and self._day.sign.has_steps:
+            (later,) = cents_in(r"From \S+ {}", page.panel)
+            later += page.sums.get("paid", 0) // CENT
+            lengths_s = range(round(stayed_s + in_s - free_s), round(stayed_s + in_s + 80))
+            assert {shown, later} <= {price(each) for each in lengths_s}, "false: the next step"
+
+    async def _end_the_stay(self, came_s: float) -> None:
+        number, shown_s = self._number, self._shown_s
+        (cents,) = cents_in("I am at the exit[^€]*? {}", self.page.panel)
+        await self._hesitate()
+        tapped_s = self._town.clock.story_s()
+        await self._tap("I am at the exit")
+        if "More is due by now" not in self.page.panel:
+            self._day.leaving[number] = cents
+            assert self.page.state != "parked", "false: the tap seems to have failed"
+        elif self.page.state == "parked":
+            assert self._day.sign.price(tapped_s - came_s + ENTRY_S) > cents, "false: more is due"
+            assert self._day.sign.has_steps or tapped_s > shown_s + 3 * MINUTE, "it has not held"
 
     async def _pay_at_the_exit(self) -> None:
         """In some cases, the card has too little left by now."""
@@ -328,16 +458,19 @@ class Visitor:
     async def _pay_toll(self) -> None:
         kind = self._chance.choice(list(TOLLS))
         await self._open("/at/gate")
-        if kind in self.page.links:
-            await self._open(self.page.links[kind])
+        await self._open(self.page.links[f"{kind} {TOLLS[kind] / 100:.2f} €"])
         known = set((await self._day.books()).sales)
         await self._pay("Pay the toll", TOLLS[kind])
         await self._wait_for(OVER)
 
         sales = (await self._day.books()).sales
-        own = (sales[it] for it in sales.keys() - known if sales[it]["payer"] in self._hashes)
+        own = (
+            sales[it]
+            for it in sales.keys() - known
+            if it == self._number or sales[it]["payer"] in self._hashes
+        )
         paid = [each["paid"] // CENT for each in own if each["paid"]]
-        assert paid == [TOLLS[kind]] * (self.page.state == "toll-paid"), "false: another toll"
+        assert paid == [TOLLS[kind]] * self.page.state.startswith("toll-"), "false: another toll"
 
     @property
     def _hashes(self) -> set[str]:
@@ -361,6 +494,8 @@ class Visitor:
             if self.page.state == "link-asking":  # Otherwise a restart has ended the request.
                 assert "up to 12.50 € a day" in self.page.panel
                 await self._tap(chance.choice(("Yes", "Yes", "Yes", "No")))
+            if self.page.state == "link-linked":
+                await self._charge_with_badge(badge, outlet)
 
         await self._open("/card")
         buttons = [
@@ -371,6 +506,27 @@ class Visitor:
             if button != "Keep it":
                 await self._tap("Yes, remove")
                 assert self.page.state == "links-removed", "false: the removal has failed"
+
+    async def _charge_with_badge(self, badge: str, outlet: str) -> None:
+        """Start with the badge, and follow the charge on the phone that has its prepaid card."""
+        town = self._town
+        await town.clock.sleep(MINUTE)
+        async with self._day.turn:
+            await town.plug(outlet)
+            await town.clock.sleep(3)
+            await town.hold_up(badge, outlet)
+        await town.clock.sleep(self._chance.uniform(5, 60))
+        await self._open(f"/at/mill/{outlet}")
+        sales = (await self._day.books()).sales.values()
+        (sale,) = (each for each in sales if each.get("id_hash") == town.ids.hash_of(badge))
+        self._day.promise(sale["number"], 1_250)
+        self._day.states["by badge"] += 1
+        if not self._number:  # A restart of the site has ended it.
+            assert sale["stage"] != "buying", "dead end: the phone does not find its badge's charge"
+            return
+        await self._wait_for({"charging"} | OVER)
+        await town.plug(outlet, is_in=False)
+        await self._wait_for(OVER)
 
     async def _lose_card(self) -> None:
         """Staff block the card, and move what it has to a new one. A phone may still know it."""
@@ -392,11 +548,21 @@ class Visitor:
         await self._read_documents()
 
 
-async def play(folder: Path, seed: int) -> Day:
-    fee_cents = random.Random(seed).choice((0, 50))
-    sellers = ("mill", "square", "gate")
-    async with visited_town(folder, *sellers, fee_cents=fee_cents, hour_cents=HOUR_CENTS) as town:
-        day = Day(town, seed)
+def play(folder: Path, seed: int) -> Day:
+    with asyncio.Runner(loop_factory=SkippingLoop) as runner, rarer(WATCH_S=5.0):
+        return runner.run(_play(folder, random.Random(seed)))
+
+
+async def _play(folder: Path, chance: random.Random) -> Day:
+    sign = chance.choice(SIGNS)
+    plan = {
+        "fee_cents": chance.choice((0, 50)),
+        "parking": sign.tariff,
+        "has_night_price": chance.random() < 0.5,
+        "has_bank": chance.random() < 0.5,
+    }
+    async with visited_town(folder, "mill", "square", "gate", began_us=EVENING_US, **plan) as town:
+        day = Day(town, chance, sign)
         names = ("anna", "ben", "carl")
         work = [day.disturb(), *(Visitor(day, name).spend_the_day() for name in names)]
         tasks = [asyncio.create_task(each) for each in work]
@@ -410,20 +576,12 @@ async def play(folder: Path, seed: int) -> Day:
 
 @pytest.fixture(autouse=True)
 def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Publish no telemetry, and do a thread's work at once, so that a seed repeats its run."""
-
-    async def call(work: Callable[..., object], *arguments: object) -> object:
-        return work(*arguments)
-
-    monkeypatch.setattr(asyncio, "to_thread", call)
     monkeypatch.setattr(Telemetry, "publish", lambda *_, **__: None)
 
 
 @pytest.mark.seeds(*slow_after(3, (0, 1, 16, 18)))
-async def test_no_page_is_false_and_each_has_a_way_on(
-    seed: int, tmp_path: Path, record_property
-) -> None:
-    day = await play(tmp_path, seed)
+def test_no_page_is_false_and_each_has_a_way_on(seed: int, tmp_path: Path, record_property) -> None:
+    day = play(tmp_path, seed)
     record_property("outcome", "right")
     record_property("states", dict(day.states))
 
@@ -436,6 +594,14 @@ def list_wrong_prices(patch: pytest.MonkeyPatch) -> None:
 def inflate_running_costs(patch: pytest.MonkeyPatch) -> None:
     usual = sale_pages.cost_now
     patch.setattr(sale_pages, "cost_now", lambda *live, **more: usual(*live, **more) + 40 * CENT)
+
+
+def take_more_than_named(patch: pytest.MonkeyPatch) -> None:
+    async def end_at_any_price(parked: ParkedCost, *_: object) -> bool:
+        parked._live.stop()
+        return True
+
+    patch.setattr(ParkedCost, "end_within", end_at_any_price)
 
 
 def deny_links(patch: pytest.MonkeyPatch) -> None:
@@ -457,13 +623,14 @@ def refuse_all_cards(patch: pytest.MonkeyPatch) -> None:
     [
         (list_wrong_prices, "has its price"),
         (inflate_running_costs, "more than the time costs|a running cost was above"),
+        (take_more_than_named, "more than promised"),
         (deny_links, "nothing was linked"),
         (refuse_all_cards, "dead end"),
     ],
 )
-async def test_judge_notices_a_planted_error(
+def test_judge_notices_a_planted_error(
     plant, verdict: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     plant(monkeypatch)
     with pytest.raises(AssertionError, match=verdict):
-        await play(tmp_path, 1)
+        play(tmp_path, 1)

@@ -21,6 +21,12 @@ FOR_AGENTS = re.compile(r"\b(seller|tokens?|base units?|order more|voucher|dialo
 RUNNING = {"charging", "paused", "plug-in", "parked", "entering", "stopping", "leaving"}
 """Some states of a sale's page that claim that the sale goes on."""
 
+UPDATED = RUNNING | {"due", "exit-free", "exit-paid", "toll-paid", "paid"}
+"""Some states that can change while the visitor does nothing."""
+
+PAYS = "Pay |Park for|Charge for|I am at the exit|It is my car"
+"""The beginnings of the buttons that pay."""
+
 
 def cents_in(pattern: str, text: str) -> list[int]:
     """Return the sums in a text at the places where a pattern has `{}`."""
@@ -115,8 +121,16 @@ def _page_claims(sight: Sight, _: Books) -> Claims:
     buttons = [text for form in page.forms for text in form.buttons if "Forget" not in text]
     sends_to_a_code = re.search("[Ss]can the code", page.panel)
     yield "it has a way on", page.reloads or buttons or page.links or sends_to_a_code
+    for text in buttons:
+        if re.match(PAYS, text):
+            yield f"the button {text!r} names its sum", cents_in("{}", text)
+    if page.address.startswith("/sale/") and page.state in UPDATED:
+        yield "it updates itself", page.updates
     for name, amount in page.sums.items():
-        yield f"its text has the sum {name}", amount // CENT in cents_in("{}", page.panel)
+        yield (
+            f"its text has the sum {name}",
+            (amount + CENT // 2) // CENT in cents_in("{}", page.panel),
+        )
 
 
 def _card_claims(sight: Sight, books: Books) -> Claims:
@@ -172,7 +186,10 @@ def _sale_claims(sight: Sight, books: Books) -> Claims:
     if page.state in {"paid", "toll-paid"}:
         yield "it is paid", is_ended and paid > 0
         yield "the price", cents_in("{}", page.panel)[0] == paid
-    if page.state == "nothing-paid":
+    if page.state in {"toll-paid", "toll-refunded"}:
+        is_refunded = books.total(number, "refunded") == paid
+        yield "the toll's refund", is_refunded == (page.state == "toll-refunded")
+    if page.state in {"nothing-paid", "left-for-free"}:
         yield "nothing was paid", is_ended and not paid
     if "Nothing is due" in page.panel:
         yield "the car has left", books.is_over(number)
