@@ -59,12 +59,14 @@ class Reason(StrEnum):
         " card"
     )
     BLOCKED_CARD = translatable("this card is blocked: ask the staff of this site")
+    WAS_BLOCKED = translatable("staff had blocked your card")
     CLOSED_CARD = translatable("this card is closed: use another card")
     JOINED_CARD = translatable(
         "the money, links and receipts of this card have moved to another card: use that one"
     )
     LOW_CARD = translatable("your card holds too little for this: use another card")
     CARD_USED_UP = translatable("your card holds too little to charge any more")
+    DAILY_LIMIT = translatable("your linked card or car has reached its daily limit")
     TWO_LOW_CARDS = translatable("this card holds too little to pay alone")
     KEPT_FOR_EXIT = translatable(
         "your card needs its money for the exit of the car park: use another card"
@@ -78,7 +80,8 @@ class Reason(StrEnum):
         "this card pays for no car at %(seller)s now: use the card that does"
     )
     NO_CAR_AT_OUTLET = translatable(
-        "this card pays for no car at this outlet: scan the code on your own charger"
+        "this card pays for no car at this outlet, and has not for a day: scan the code on your own"
+        " charger, or use the phone that has paid"
     )
     NO_DEBT = translatable(
         "the card on this phone owes no car park anything: use the other card itself"
@@ -98,6 +101,14 @@ class Reason(StrEnum):
     )
     BANK_OFFLINE_AT_EXIT = translatable(
         "bank cards cannot be used now: use a prepaid card, or call the staff to open the exit"
+    )
+    DIGITS_NEED_OUTLET = translatable(
+        "four digits find only a charge, at its outlet, for a day: scan the code there, or use the"
+        " phone that has paid"
+    )
+    TOO_MANY_DIGITS = translatable(
+        "too many wrong digits were typed at this outlet: use the phone that has paid, or ask the"
+        " staff"
     )
     PAYMENT_PAGE_EXPIRED = translatable("this payment page has expired: scan the code again")
     LATE_PAYMENT = translatable("your payment has arrived too late: scan the code again")

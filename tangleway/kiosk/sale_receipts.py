@@ -28,9 +28,10 @@ from tangleway.kiosk.sales.saved_sales import (
     VisitorSale,
     has_car_inside,
 )
-from tangleway.negotiation import Service, SessionReceipt, SessionReceiptError
+from tangleway.negotiation import ElementKind, Service, SessionReceipt, SessionReceiptError
 from tangleway.records import (
     FinishedSession,
+    ReceiptLine,
     RecordSettings,
     SalesReceipt,
     sales_receipt,
@@ -170,6 +171,8 @@ class ReceiptIssuer:
             place = LOST_TICKET if first.quote.has_no_ticket else first.place
             stay = [each for each in visit if isinstance(each, StaySale)]
             content = _with_whole_stay(replace(content, place=place), stay)
+        elif content.service is Service.CHARGE and len(parts) > 1:
+            content = replace(content, lines=_with_one_fee(content))
         elif content.service is Service.TOLL:
             content = replace(content, vehicle_class=first.quote.place)
 
@@ -205,6 +208,30 @@ class ReceiptIssuer:
         if str(error) not in self._problems:
             self._problems.add(str(error))
             self._log.warning("cannot issue a receipt now", reason=str(error))
+
+
+def _with_one_fee(receipt: SalesReceipt) -> tuple[ReceiptLine, ...]:
+    """Return the lines of a charge in several parts, with its start fee as one line.
+
+    A part with little energy bills the fee and takes most of it back; the next one bills that rest.
+    """
+    lines = receipt.lines
+    fees = [index for index, each in enumerate(lines) if each.kind is ElementKind.FLAT]
+    if len(fees) <= 1:
+        return lines
+    fee = sum(lines[index].amount for index in fees)
+    billed_again = fee - lines[fees[0]].amount
+    others = []
+    for index, line in enumerate(lines):
+        reduction = -line.amount if line.kind == "reduction" else 0
+        unearned = min(reduction, billed_again) if index < fees[-1] else 0
+        billed_again -= unearned
+        if reduction - unearned <= receipt.currency.step:  # Each part was rounded by itself.
+            unearned = reduction
+        fee -= unearned
+        if index not in fees and (line.quantity or line.amount + unearned):
+            others.append(replace(line, amount=line.amount + unearned))
+    return (*others, ReceiptLine(kind=ElementKind.FLAT, amount=fee))
 
 
 def _with_whole_stay(receipt: SalesReceipt, visit: list[StaySale]) -> SalesReceipt:

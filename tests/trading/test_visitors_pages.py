@@ -316,7 +316,8 @@ class Visitor:
 
     async def _read_documents(self) -> None:
         """Open some of the receipts and credit notes that the page lists."""
-        addresses = [row.address for row in self.page.rows if row.address.count("/") == 3]
+        listed = (row.address for row in self.page.rows)
+        addresses = [each for each in listed if each.endswith(("/receipt", "/credit-note"))]
         for address in self._chance.sample(addresses, min(2, len(addresses))):
             await self._open(address)
             await self._wait_for({"receipt"})

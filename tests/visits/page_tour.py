@@ -133,6 +133,8 @@ async def _charging(gallery, site):
     await gallery.keep(phone)
     await gallery.keep(phone, "?paused=1", name="not updated")
     await gallery.keep(Phone(site), driver.path)
+    await (stranger := Phone(site)).open(phone.address)
+    await gallery.keep(stranger, *stranger.button("Stop"), name="stop")
     for state in LIKE_CHARGING:
         await gallery.keep_sale(phone, state)
     for state, obstacle in OBSTACLES.items():

@@ -7,6 +7,7 @@ import pytest
 from charger_agent.staff.outlet_states import cost_so_far
 from ledger_core import TOKEN
 from tangleway.negotiation import DialogueState
+from tangleway.runtime.accounts import ReceiptBook
 from tests.visits.habit_stage import having
 from tests.visits.sale_stage import (
     BANDS,
@@ -109,6 +110,9 @@ async def test_charge_now_starts_a_waiting_purchase_with_one_start_fee(site, is_
     await driver.scan(driver.phone.link("Receipt"))
     assert "Fee 0.50 €" in driver.phone.text
     assert driver.phone.text.count("at 0.40 €/kWh") == 1
+    (issued,) = ReceiptBook(site.folder / "receipts").of_sale(driver.phone.address.split("/")[-2])
+    fees = [(each.kind, each.amount) for each in issued.content.lines if not each.quantity]
+    assert fees == [("flat", TOKEN // 2)]
     assert "Reduction" not in driver.phone.text
 
 

@@ -20,10 +20,10 @@ from tangleway.cli.doctor.port_checks import port_findings
 from tangleway.cli.doctor.seller_checks import create_parts
 from tangleway.cli.doctor.settings_checks import settings_file_warnings
 from tangleway.cli.doctor.site_summary import site_summary
-from tangleway.cli.site.stickers import reach_problem
 from tangleway.operations.folders.in_use import is_journal_in_use
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
 from tangleway.operations.sites.edits import edit_warnings
+from tangleway.operations.sites.kiosk_address import reach_problem
 from tangleway.operations.sites.preparing import checked_site
 from tangleway.operations.sites.site_file import PartSettings
 from tangleway.operations.sites.stored_data import check_stored_data

@@ -37,6 +37,7 @@ from tangleway.cli.kiosk.desk import (
     check_new_file,
     check_printable,
     kiosk_settings,
+    warn_if_unreachable,
     write_printed,
 )
 from tangleway.cli.ledger.card import write_qr_code
@@ -128,6 +129,8 @@ def card(
         write_qr_code(qr, address)
     if sheet is not None:
         write_printed(sheet, kiosk.card_svg(settings, code=code, number=number, amount=balance))
+    if qr or sheet:
+        warn_if_unreachable(settings)
 
 
 @verbs.command(epilog="Example: tangleway kiosk cards kiosk.toml")

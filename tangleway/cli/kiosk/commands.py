@@ -30,6 +30,7 @@ from tangleway.cli.kiosk.desk import (
     ask_kiosk,
     check_printable,
     kiosk_settings,
+    warn_if_unreachable,
     write_printed,
 )
 from tangleway.cli.ledger.card import write_qr_code
@@ -145,6 +146,8 @@ def code(
         check_printable(sheet)
         write_printed(sheet, kiosk.sticker_svg(settings, place=" ".join(path), address=address))
     say(address)
+    if qr or sheet:
+        warn_if_unreachable(settings)
 
 
 def _check_outlet(config: Path, settings: KioskSettings, *, seller: str, outlet: str) -> None:

@@ -11,9 +11,11 @@ from typer import Argument, Option
 from ledger_core import Currency, InputError
 from tangleway.basics.command_name import install_advice
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.terminal_lines import remark
 from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.kiosk import DeskAnswer, KioskSettings, desk_socket
 from tangleway.operations.folders.network_currency import adopt_currency, journals_currency
+from tangleway.operations.sites.kiosk_address import reach_problem
 from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import ask_agent
 from tangleway.settings import load
@@ -96,6 +98,12 @@ def check_printable(path: Path) -> None:
     check_new_file(path, ".svg")
     if find_spec("babel") is None:
         raise InputError(f"--print needs the kiosk's packages: {install_advice('kiosk')}")
+
+
+def warn_if_unreachable(settings: KioskSettings) -> None:
+    """Warn before a code is printed whose address phones may not reach."""
+    if problem := reach_problem(settings):
+        remark(f"tangleway: WARNING: {problem}")
 
 
 def write_printed(path: Path, svg: str) -> None:

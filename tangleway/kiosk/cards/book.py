@@ -53,6 +53,27 @@ class Transfer(msgspec.Struct, frozen=True, kw_only=True):
     """Negative on the card that has given it. [base units]"""
 
 
+class ChangeKind(StrEnum):
+    """What staff have done with a card."""
+
+    MADE = "made"
+    PAID_OUT = "paid out"
+    JOINED = "joined"
+    CLOSED = "closed"
+
+
+class StaffChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A booking of the staff, as a card's page lists it."""
+
+    kind: ChangeKind
+    at_us: int
+    """[µs since the Unix epoch]"""
+    amount: int = 0
+    """What it has added to the balance; negative for what it has taken. [base units]"""
+    other: str = ""
+    """For joined cards: the hash of the other one."""
+
+
 class Card(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What is stored about a card, apart from its balance."""
 
@@ -63,6 +84,8 @@ class Card(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The hash of the card that got its money, and gets all money that is returned later."""
     transfers: tuple[Transfer, ...] = ()
     """Its latest transfers, the oldest first. Its page lists them without reading the book."""
+    changes: tuple[StaffChange, ...] = ()
+    """The same for what staff have done with it."""
 
 
 CARD_NOTE = NoteKind("kiosk card details/", Card)

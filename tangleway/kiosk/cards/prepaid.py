@@ -33,8 +33,10 @@ from tangleway.kiosk.cards.book import (
     CardBooking,
     CardState,
     CardTotals,
+    ChangeKind,
     Fate,
     Reservation,
+    StaffChange,
     Transfer,
     number_of,
 )
@@ -58,7 +60,7 @@ HASH_LENGTH = 32
 """The length of a keyed hash, 128 bits. [hexadecimal digits]"""
 
 TRANSFERS_MAX = 90
-"""How many transfers a card's page can list: one for each day that it shows."""
+"""How many transfers, and changes by staff, a card's page can list: one for each of its days."""
 
 BOOKING_COUNT_NOTE = NoteKind("kiosk booking count", int)
 """The journal entry with the number of bookings."""
@@ -74,6 +76,11 @@ class _Change:
 
     def set(self, name: NoteName, value: Card | Reservation | int) -> None:
         self.notes[name] = msgspec.json.encode(value)
+
+    def listed(self, card: Card, kind: ChangeKind, *, amount: int = 0, other: str = "") -> Card:
+        """Return a card whose page also lists this change."""
+        new = StaffChange(kind=kind, at_us=self.now_us, amount=amount, other=other)
+        return replace(card, changes=(*card.changes, new)[-TRANSFERS_MAX:])
 
     def book(self, kind: BookingKind, card: str, amount: int = 0, **texts: str) -> None:
         self.bookings.append(
@@ -125,7 +132,13 @@ class PrepaidCards:
     async def joined_to(self, card: str) -> set[str]:
         """Return the cards whose money staff has moved to a card, directly or through others."""
         joined = [key for key, each in (await self._cards.all()).items() if each.joined_to]
-        return {each for each in joined if await self._receiver(each) == card}
+        return {each for each in joined if await self.receiver_of(each) == card}
+
+    async def receiver_of(self, card: str) -> str:
+        """Return the card that gets money which is returned to a card."""
+        while joined_to := (await self._card(card)).joined_to:
+            card = joined_to
+        return card
 
     async def group_of(self, payer: str) -> str:
         """See `GroupedPayments`."""
@@ -251,7 +264,8 @@ class PrepaidCards:
             code = await self._code_with_unused_number()
             card = self._hash(code)
             change.set(BALANCE_NOTE + card, amount)
-            change.set(CARD_NOTE + card, Card(group=group))
+            made = change.listed(Card(group=group), ChangeKind.MADE, amount=amount)
+            change.set(CARD_NOTE + card, made)
             change.book(BookingKind.MADE, card, amount, by=by)
         return "-".join(
             code[start : start + CODE_GROUP] for start in range(0, CODE_LENGTH, CODE_GROUP)
@@ -312,6 +326,8 @@ class PrepaidCards:
                     + ("name more than 0, and at most that" if balance else "pay nothing out")
                 )
             change.set(BALANCE_NOTE + card, balance - amount)
+            stored = change.listed(await self._card(card), ChangeKind.PAID_OUT, amount=-amount)
+            change.set(CARD_NOTE + card, stored)
             change.book(BookingKind.PAID_OUT, card, amount, by=by, reason=reason)
             return amount
 
@@ -320,7 +336,10 @@ class PrepaidCards:
         async with self._changing() as change:
             before = await self._unclosed_card(card)
             for each in (await self._reservations.all()).values():
-                if each.fate is Fate.OPEN and card in {each.card, await self._receiver(each.card)}:
+                if each.fate is Fate.OPEN and card in {
+                    each.card,
+                    await self.receiver_of(each.card),
+                }:
                     raise InputError(
                         f"card {number_of(card)} pays for a running purchase: close it when that"
                         " has ended, or block it now"
@@ -329,7 +348,9 @@ class PrepaidCards:
             if balance := await self._balances.get(card) or 0:
                 change.set(BALANCE_NOTE + card, 0)
                 change.book(BookingKind.PAID_OUT, card, balance, by=by, reason=reason)
-            change.set(CARD_NOTE + card, replace(before, state=CardState.CLOSED))
+                before = change.listed(before, ChangeKind.PAID_OUT, amount=-balance)
+            closed = replace(before, state=CardState.CLOSED)
+            change.set(CARD_NOTE + card, change.listed(closed, ChangeKind.CLOSED))
             change.book(BookingKind.CLOSED, card, by=by, reason=reason)
             return balance
 
@@ -382,6 +403,8 @@ class PrepaidCards:
         source = await self._card(card)
         target = await self._card(into)
         if moved or source.joined_to != into:
+            source = change.listed(source, ChangeKind.JOINED, amount=-moved, other=into)
+            target = change.listed(target, ChangeKind.JOINED, amount=moved, other=card)
             change.set(BALANCE_NOTE + card, 0)
             change.set(BALANCE_NOTE + into, balance + moved)
             change.set(CARD_NOTE + card, replace(source, joined_to=into))
@@ -406,15 +429,9 @@ class PrepaidCards:
 
     async def _give_back(self, change: _Change, card: str, amount: int) -> str:
         """Return money that came from a card, and return the card that gets it."""
-        receiver = await self._receiver(card)
+        receiver = await self.receiver_of(card)
         change.set(BALANCE_NOTE + receiver, (await self._balances.get(receiver) or 0) + amount)
         return receiver
-
-    async def _receiver(self, card: str) -> str:
-        """Return the card that gets money which is returned to a card."""
-        while joined_to := (await self._card(card)).joined_to:
-            card = joined_to
-        return card
 
     async def _balance_or_refuse(self, card: str) -> int:
         """Return the balance of a card that can pay; refuse any other card. [base units]"""

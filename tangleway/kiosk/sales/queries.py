@@ -107,6 +107,7 @@ _RECENT_NUMBERS = (
     .limit(RECENT_CHARGES_MAX)
 )
 _RECENT = SaleQuery(ChargeSale, IS_ENDED, SALES.c.number.in_(_RECENT_NUMBERS.correlate(None)))
+_OWN_RECENT = SaleQuery(VisitorSale, IS_ENDED, _IS_OWN, _IS_RECENT)
 _WITH_SHORTFALL = SaleQuery(ChargeSale, IS_ENDED, _IS_RECENT, among(CHARGES, HAS_SHORTFALL))
 
 
@@ -120,6 +121,8 @@ class ListedPurchase(NamedTuple):
     refunded: int
     paid_by_others: int
     """The share of `paid` that other payers than the listed ones have paid."""
+    refunded_to_others: int
+    """The same share of `refunded`."""
     running: str
     """The number of the sale whose page shows it until it is over; empty after that."""
     receipt: str
@@ -208,6 +211,22 @@ class SaleQueries:
         listed = (each for each in found if each.paid or each.running)
         return sorted(listed, key=lambda each: (not each.running, -each.first.began_us))
 
+    def latest_at(
+        self, seller: str, *, payers: Collection[str], numbers: Collection[str], since_us: int
+    ) -> list[VisitorSale]:
+        """Return the sales of some payers, or with some numbers, that run or have ended lately.
+
+        The latest comes first.
+        """
+        if not (payers or numbers):
+            return []
+        found = self._find(
+            _OWN_RECENT, payers=_json_list(payers), numbers=_json_list(numbers), since_us=since_us
+        )
+        own = (each for each in found if each.payer in payers or each.number in numbers)
+        here = (each for each in own if each.quote.seller == seller)
+        return sorted(here, key=lambda each: -each.began_us)
+
     def of_visit(self, sale: VisitorSale) -> list[VisitorSale]:
         """Return a sale together with the others of its stay, the oldest first."""
         is_stay = isinstance(sale, StaySale)
@@ -267,6 +286,7 @@ class SaleQueries:
             for live in self._live.values()
             if (live.sale.quote.seller, live.sale.quote.place) == (seller, place)
             and live.sale.stage is not SaleStage.OWING  # Its car has left.
+            and not _only_lacks_capture(live.sale)
             and not live.is_stuck(self._clock.now_us())  # The seller knows if the place is free.
         ]
 
@@ -485,6 +505,11 @@ def _json_list(values: Iterable[str]) -> str:
     return msgspec.json.encode(list(values)).decode()
 
 
+def _only_lacks_capture(sale: VisitorSale) -> bool:
+    """Return whether a charge's site is paid, and only its payer's bank has yet to answer."""
+    return isinstance(sale, ChargeSale) and sale.is_by_bank and sale.stage is SaleStage.PAYING
+
+
 def _is_open(sale: VisitorSale) -> bool:
     return has_car_inside(sale) or sale.stage is not SaleStage.ENDED
 
@@ -499,6 +524,7 @@ def _purchase(parts: list[VisitorSale], own: Collection[str]) -> ListedPurchase:
         paid=sum(each.paid for each in ended),
         refunded=sum(each.refunded for each in ended),
         paid_by_others=sum(each.paid for each in ended if each.number not in own),
+        refunded_to_others=sum(each.refunded for each in ended if each.number not in own),
         running=running[-1].number if running else "",
         receipt=next((each.number for each in reversed(ended) if each.paid), ""),
         credit_note=next((each.number for each in reversed(ended) if each.refunded), ""),

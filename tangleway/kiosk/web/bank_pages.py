@@ -153,12 +153,15 @@ class BankPages:
         """Return the redirect to the charge that a bank card pays; None if these are no digits.
 
         Raises:
-            ReservationDeclinedError: No card with these last digits pays at this outlet.
+            ReservationDeclinedError: No card with these last digits pays at this outlet, or too
+                many wrong ones were typed there.
         """
         digits = "".join(digits.split())
         wrong = self._wrong_digits
         if len(digits) != DIGITS or not digits.isdecimal():
             return None
+        if not outlet:
+            raise ReservationDeclinedError(Reason.DIGITS_NEED_OUTLET)
         since_us = self._kiosk.now_us() - DIGITS_KEPT_US
         for number in list(wrong):
             if not _is_found_by_digits(await self._kiosk.sale(number), since_us):
@@ -175,9 +178,13 @@ class BankPages:
                 response = web.HTTPSeeOther(f"/sale/{sale.number}")
                 self._phones.keep_bank_payer(request, response, sale.payer)
                 return response
+
+        # Right and wrong digits get the same answer, or guessing could go on.
+        is_locked = any(wrong.get(each.number, 0) >= WRONG_DIGITS_MAX for each in here)
         for sale in here:
             wrong[sale.number] = wrong.get(sale.number, 0) + 1
-        raise ReservationDeclinedError(Reason.NO_CAR_AT_OUTLET)
+        reason = Reason.TOO_MANY_DIGITS if is_locked else Reason.NO_CAR_AT_OUTLET
+        raise ReservationDeclinedError(reason)
 
     def _page_order(
         self, request: web.Request, quote: ShownPrice, *, number: str, payer: str
@@ -224,7 +231,7 @@ class BankPages:
         payment = await self._sales.payment(number, is_awaited=not is_leaving)
         if payment is None:
             text = self._layout.wording(request).sentence(Reason.PAYMENT_PAGE_EXPIRED)
-            return self._layout.render(request, "message", text=text)
+            return self._layout.render(request, "message", text=text, is_refusal=True)
 
         if await self._kiosk.sale(number) is not None:
             if await self._may_claim(request, payment):

@@ -5,6 +5,7 @@ See `pages.py` for the words *sealed*, *phone* and *false code*.
 
 from collections.abc import Mapping
 from contextlib import suppress
+from http import HTTPStatus
 from urllib.parse import urlencode
 
 import msgspec
@@ -14,13 +15,15 @@ from ledger_core import (
     TanglewayError,
 )
 from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
+from tangleway.kiosk.cards.book import number_of
 from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.cards.statement import statement_of
 from tangleway.kiosk.cards.status import CardStatus, summary_of
 from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, StaySale, VisitorSale
+from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, ChargeSale, StaySale, VisitorSale
 from tangleway.kiosk.web.bank_pages import BankPages
 from tangleway.kiosk.web.card_payments import CardPayments
 from tangleway.kiosk.web.forms import OldFormError, Seal
@@ -33,6 +36,9 @@ from tangleway.negotiation import Service
 SCANNED_US = 5 * S_PER_MINUTE * US_PER_S
 """How long the address of a scanned card's page is valid, unless the phone stores that card: the
 address stays in the history of a phone that may be borrowed. [µs]"""
+
+CARD_REFRESH_S = 30
+"""The interval at which a card's page updates itself. [s]"""
 
 OTHER_CARD = "other"
 """A word in a page's address, if the visitor wants to type another card than the stored one."""
@@ -84,6 +90,7 @@ class CardPages:
             web.get("/card", self._show_card),
             web.post("/card", self._store_card),
             web.post("/card/find", self._find_purchases),
+            web.get("/sale/{number}/open", self._open_sale),
             web.post("/forget", self._forget_card),
         ]
 
@@ -114,24 +121,58 @@ class CardPages:
         joined = frozenset(await self._cards.joined_to(card))
         summary = await summary_of(card, self._cards, self._kiosk, joined=joined)
         payers = set() if summary.status is CardStatus.JOINED else {card, *joined}
-        stored, _ = await self._cards.details(card)
+        cards = {each: (await self._cards.details(each))[0] for each in payers or {card}}
+        purchases = self._kiosk.sales.purchases(payers)
         since_us = self._kiosk.now_us() - SALES_KEPT_US
+        on_phone = self.stored_card(request) or card
         return self._layout.render(
             request,
             "card",
-            refresh_s=0,
+            refresh_s=CARD_REFRESH_S,
+            has_fields=True,
             state=summary.status,
             seal=seal,
             card=summary,
+            number=number_of(card),
+            other_number="" if on_phone == card else number_of(on_phone),
             knows_card=not seal,
+            is_remembered=self._phones.is_remembered(request, card),
             parked=await self._kiosk.parked_by(card),
             links=await self._links.links_of(request, card),
-            purchases=self._kiosk.sales.purchases(payers),
-            transfers=[each for each in reversed(stored.transfers) if each.at_us > since_us],
+            purchases=purchases,
+            statement=statement_of(summary, cards, purchases, since_us=since_us),
             days=SALES_KEPT_US // US_PER_DAY,
             account_address="",
             **await self._debt_of_other_card(request, card),
         )
+
+    async def _open_sale(self, request: web.Request) -> web.Response:
+        """Lead from a scanned card's page to one of its sales, which the phone may then end."""
+        phone = phone_of(request)
+        sale = await self._kiosk.sale(request.match_info["number"])
+        if sale is None:
+            raise web.HTTPNotFound
+        response = web.HTTPSeeOther(f"/sale/{sale.number}")
+        with suppress(OldFormError):  # The sale's page asks for the code when it needs it.
+            card = self._scanned_card(request.query.get("seal", ""), phone)
+            if card in {sale.payer, await self._cards.receiver_of(sale.payer)}:
+                self._phones.keep_purchase(request, response, sale.number)
+                if isinstance(sale, StaySale) and not await self._phones.may_see(request, sale):
+                    self._phones.keep_card(response, phone, card, visit=sale.number)
+        raise response
+
+    def code_for_stop_page(self, request: web.Request, sale: ChargeSale) -> web.Response:
+        """Return the page that asks for the card of a charge, and then stops that charge."""
+        page = self._layout.render(
+            request,
+            "refused",
+            seller=sale.quote.seller,
+            outlet=sale.quote.place,
+            cause=Reason.UNKNOWN_CAR,
+            stop=sale.number,
+        )
+        page.set_status(HTTPStatus.FORBIDDEN)
+        return page
 
     def _is_stored_card(self, request: web.Request, seal: str) -> bool:
         with suppress(OldFormError):
@@ -184,14 +225,20 @@ class CardPages:
     async def _store_card(self, request: web.Request) -> web.Response:
         """Store a prepaid card on a phone. If its car is parked or charges, show that sale."""
         fields = await request.post()
+        stop = str(fields.get("stop", ""))
         try:
             return await self.store_submitted_card(request)
+        except web.HTTPSeeOther as found:
+            live = self._kiosk.live(stop) if found.location == f"/sale/{stop}" else None
+            if live is not None and isinstance(live.sale, ChargeSale):
+                live.stop()
+            raise
         except ReservationDeclinedError as error:
             code = str(fields.get("code", ""))
             seller = str(fields.get("seller", ""))
             outlet = str(fields.get("outlet", ""))
             return self._layout.render(
-                request, "refused", seller=seller, outlet=outlet, cause=error, typed=code
+                request, "refused", seller=seller, outlet=outlet, cause=error, typed=code, stop=stop
             )
 
     async def store_submitted_card(self, request: web.Request) -> web.Response:
@@ -199,15 +246,15 @@ class CardPages:
         fields = await request.post()
         await self.follow_exit_code(request)
         card = await self.submitted_card(fields, phone)
-        is_remembered = "remember" in fields
         seller = str(fields.get("seller", ""))
+        # A form that looks for a sale at a place does not ask.
+        was_remembered = bool(seller) and self._phones.is_remembered(request, card)
+        is_remembered = was_remembered or "remember" in fields
         own_sales = await self._sales_of(card, seller, outlet=str(fields.get("outlet", "")))
 
         if own_sales and (seller or len(own_sales) == 1):
             sale = own_sales[0]
             response = web.HTTPSeeOther(f"/sale/{sale.number}")
-            # A remembered card would not see a sale of a card that was joined to it.
-            is_remembered = is_remembered and sale.payer == card
             self._phones.keep_card(
                 response, phone, card, visit=sale.number, is_remembered=is_remembered
             )
@@ -246,8 +293,12 @@ class CardPages:
         return [*stays]
 
     async def _forget_card(self, request: web.Request) -> web.Response:
-        """Delete a visitor's card from a phone."""
-        text = self._layout.wording(request).gettext("This phone has forgotten your card.")
+        """Delete a visitor's card from a phone. A parked car then needs its exit code."""
+        words = self._layout.wording(request)
+        text = words.gettext("This phone has forgotten your card.")
+        if self._bank is not None and (parked := await self._phones.own_stay(request)) is not None:
+            code = self._bank.exit_code(parked)
+            text += " " + words.gettext("Your exit code is %(code)s.", code=code)
         page = self._layout.message(request, text)
         self._phones.forget(page)
         return page
@@ -260,7 +311,7 @@ class CardPages:
             code = str(fields.get("code", ""))
             outlet = str(fields.get("outlet", ""))
             found = await self._bank.lead_to_stay(request, code, seller)
-            if found is None and outlet:
+            if found is None:
                 found = await self._bank.lead_to_charge(request, code, seller=seller, outlet=outlet)
             if found is not None:
                 raise found

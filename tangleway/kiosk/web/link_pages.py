@@ -32,6 +32,7 @@ from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import PageLayout, page_address
 from tangleway.kiosk.web.link_states import LinkListState, LinkState, link_state
 from tangleway.kiosk.web.phones import Phones, phone_of
+from tangleway.negotiation import Service
 
 REQUEST_REFRESH_S = 2
 """The interval at which a page reloads itself while its visitor shows the id. [s]"""
@@ -178,10 +179,11 @@ class LinkPages:
             request,
             "link",
             state=state,
-            # A reload would delete the name that the visitor types.
-            refresh_s=REQUEST_REFRESH_S if state is LinkState.WAITING else 0,
+            refresh_s=REQUEST_REFRESH_S if is_open else 0,
+            has_fields=state is LinkState.ASKING,
             links=[] if is_open else [each for each in links if linked in {"", each.id_hash}],
             address=page_address(request),
+            place={**_outlet_of(request), "service": Service.CHARGE},
             **values,
         )
 
@@ -311,6 +313,7 @@ class LinkPages:
             state=state,
             links=links,
             seal=self._seal.close(form, phone_of(request)),
+            is_on_phone=form.card == self._card_on(request),
             codes=[each[:CODE_DIGITS].upper() for each in form.id_hashes],
             charges=[live.sale for live in await self._charges_of(form)],
             **refused,

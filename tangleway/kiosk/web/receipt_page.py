@@ -1,19 +1,27 @@
-"""A sale's receipt and credit notes as pages to read and print, and its proof as a file."""
+"""A sale's receipt and credit notes as pages to read, print and save, and its proof as a file."""
 
+from contextlib import suppress
 from http import HTTPStatus
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from aiohttp import web
+from markupsafe import Markup
 
 from ledger_core.units import US_PER_DAY
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.sale_receipts import ReceiptIssuer
 from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, VisitorSale
-from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
+from tangleway.kiosk.web.layout import REFRESH_S, TEMPLATES, PageLayout
+from tangleway.kiosk.web.package_files import files_in
+from tangleway.kiosk.web.receipt_notes import receipt_notes
 from tangleway.kiosk.web.receipt_rows import receipt_rows
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.records.sales_receipts import LOST_TICKET
 from tangleway.runtime.accounts import ON_ACCOUNT
+
+SAVE = "save"
+"""A word in a document's address, to get it as a file that needs neither kiosk nor network."""
 
 
 class ReceiptPage:
@@ -30,6 +38,7 @@ class ReceiptPage:
         self._kiosk = kiosk
         self._layout = layout
         self.issuer = ReceiptIssuer(kiosk, folder, layout.records, name=name)
+        self._file_style = Markup(files_in(TEMPLATES, "*.css")["receipt_file.css"])  # noqa: S704
 
     def routes(self) -> list[web.RouteDef]:
         return [
@@ -60,9 +69,9 @@ class ReceiptPage:
 
         receipt = documents[0]
         visit = self._kiosk.sales.of_visit(sale)
-        return self._layout.render(
+        page = self._layout.render(
             request,
-            "receipt",
+            "receipt_file" if SAVE in request.query else "receipt",
             sale=sale,
             receipt=receipt,
             ids=[each[:RECEIPT_NUMBER_DIGITS] for each in receipt.sessions],
@@ -71,9 +80,16 @@ class ReceiptPage:
             documents=shown,
             is_lost_ticket=receipt.content.place == LOST_TICKET,
             rows_of=lambda document: receipt_rows(document.content, visit, words),
+            notes=[] if is_credit else receipt_notes(receipt.content, visit, words),
+            style=self._file_style,
+            card_address=_card_page_before(request),
             refunded=documents[-1].refunded,
             kept_days=SALES_KEPT_US // US_PER_DAY,
         )
+        if SAVE in request.query:
+            name = f"{request.match_info['kind']}-{receipt.content.number}.html"
+            page.headers["Content-Disposition"] = f'attachment; filename="{name}"'
+        return page
 
     async def _send_proof(self, request: web.Request) -> web.Response:
         files = await self.issuer.proof_files(await self._sale(request))
@@ -86,3 +102,12 @@ class ReceiptPage:
         if (sale := await self._kiosk.sale(request.match_info["number"])) is None:
             raise web.HTTPNotFound
         return sale
+
+
+def _card_page_before(request: web.Request) -> str:
+    """Return the address of the card's page from which a visitor has come; otherwise nothing."""
+    with suppress(ValueError):
+        before = urlsplit(request.headers.get("Referer", ""))
+        if before.path == "/card":
+            return f"/card?{before.query}".removesuffix("?")
+    return ""

@@ -33,6 +33,7 @@ _STATES_BY_LOOK = {
     StateLook("attention", "pause"): {SaleState.PAUSED, SaleState.PRICE_RISEN},
     StateLook("attention", "card"): {SaleState.DUE, SaleState.DUE_AFTER_LEAVING},
     StateLook("attention", "info"): {SaleState.UNMETERED, SaleState.SAID_LEFT},
+    StateLook("attention", "alert"): {SaleState.ASKS_FOR_CAR},
     StateLook("done", "check"): {
         SaleState.PAID,
         SaleState.EXIT_PAID,

@@ -13,7 +13,7 @@ from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
-from tangleway.kiosk.reasons import Reason, reason_of, translatable
+from tangleway.kiosk.reasons import Reason, translatable
 from tangleway.kiosk.sales.parked_cost import ParkedCost
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.running_cost import cost_now
@@ -29,6 +29,7 @@ from tangleway.kiosk.web.bank_pages import BankPages
 from tangleway.kiosk.web.cable_values import doubtful_gap, is_cable_hidden
 from tangleway.kiosk.web.card_pages import CardPages
 from tangleway.kiosk.web.charge_estimates import short_of_money_wh
+from tangleway.kiosk.web.end_reasons import end_reason
 from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
 from tangleway.kiosk.web.phones import ONCE_S, Phones, phone_of
@@ -208,11 +209,12 @@ class SalePages:
             stay=stay,
             other_parts=other_parts,
             total=sale.paid + sum(each.paid for each in other_parts),
-            end_reason=_end_reason(sale),
+            end_reason=end_reason(sale, up_to=self._kiosk.up_to),
             opening=OPENING_TEXTS[opening.barrier, opening.opens] if opening else "",
             balance=balance if known is not None and sale.payer == known.card else None,
             reserved=self._cards.reserved_on_card(request),
-            knows_card=known is not None and (has_ended or PARKED_BEFORE in request.query),
+            knows_card=self._phones.remembers(request, sale)
+            and (has_ended or PARKED_BEFORE in request.query),
             was_parked_before=PARKED_BEFORE in request.query,
             seal=self._seal.close(form, phone_of(request)),
             way_out=None if way_out is None else self._form_values(request, way_out, balance),
@@ -284,7 +286,7 @@ class SalePages:
             "toll_pass_until_us": sale.ended_us + PASS_US,
             "may_open_again": self._kiosk.may_open_again(sale),
             "may_enter_again": self._kiosk.may_enter_again(sale),
-            "exit_failure": _exit_failure(sale),
+            "exit_failure": _exit_failure(sale, up_to=self._kiosk.up_to),
             "left_us": left_us,
             "left_ago_s": max(0, self._kiosk.now_us() - (left_us or 0)) // US_PER_S,
         }
@@ -305,6 +307,8 @@ class SalePages:
             raise self._after_opening(sale, "exit", opens=opens)
 
         if not await self._phones.may_see(request, sale):
+            if action == "stop" and isinstance(sale, ChargeSale):
+                return self._cards.code_for_stop_page(request, sale)
             page = self._ask_for_card(request, sale)
             page.set_status(HTTPStatus.FORBIDDEN)
             return page
@@ -392,17 +396,10 @@ def _cost_max(sale: VisitorSale) -> int:
     return limit if maximum is None else min(limit, maximum)
 
 
-def _end_reason(sale: VisitorSale) -> str:
-    """Return why a sale has ended, for `Wording.sentence`; empty if it has no reason."""
-    reason = reason_of(sale.shown_reason, stopped=sale.stopped)
-    if reason is Reason.AMOUNT_REACHED and sale.takes_whole_balance:
-        return Reason.CARD_USED_UP
-    return sale.reason and sale.shown_reason
-
-
-def _exit_failure(sale: VisitorSale) -> str:
+def _exit_failure(sale: VisitorSale, *, up_to: int) -> str:
     """Return why a sale has not opened the exit, unless only its card was too low; or nothing."""
     if not isinstance(sale, StaySale) or sale.too_little or sale.exit_paid_us:
         return ""
     is_refused = sale.quote.stay and not sale.paid
-    return _end_reason(sale) if is_refused or sale.reason == Reason.STILL_SHUT else ""
+    has_failed = is_refused or sale.reason == Reason.STILL_SHUT
+    return end_reason(sale, up_to=up_to) if has_failed else ""

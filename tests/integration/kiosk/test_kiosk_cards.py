@@ -24,7 +24,10 @@ async def test_lost_prepaid_cards_balance_can_be_moved_to_a_new_card_and_paid_ou
 
     async with running_kiosk(mill, settings):
         sheet = tmp_path / "card.svg"
-        lost = json.loads(await kiosk("card", 2, "--by", "=anna", "--print", sheet, "--json"))
+        said = await kiosk("card", 2, "--by", "=anna", "--print", sheet, "--json")
+        facts, warning = said.split("tangleway: WARNING: ")
+        assert "phones cannot reach" in warning
+        lost = json.loads(facts)
         assert lost["code"] in sheet.read_text()
         assert "exists" in await kiosk("card", 2, "--print", sheet, code=2)
         assert "covers only" in await kiosk("card", 1_000_000, code=2)

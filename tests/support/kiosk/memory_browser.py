@@ -162,6 +162,7 @@ class Browser:
         self.cookies: dict[str, str] = {}
         self.history: list[Page] = []
         self._latest: Request = ("/", None)
+        self._referrer = ""
 
     @property
     def text(self) -> str:
@@ -176,7 +177,7 @@ class Browser:
             status, headers, html = await self._send(*request)
         if request != self._latest and hasattr(self, "page"):
             self.history.append(self.page)
-        self._latest = request
+        self._latest, self._referrer = request, ""
         self.page = Page(html, address=request[0], status=status, reloads="Refresh" in headers)
         self.page.onward = headers.get("Refresh", "").partition("url=")[2]
         return self.text
@@ -192,6 +193,7 @@ class Browser:
 
     async def follow(self, link: str) -> str:
         assert link in self.page.links, f"no link {link!r}: {self.text}"
+        self._referrer = ORIGIN + self.page.address
         return await self.open(self.page.links[link])
 
     def filled(self, button: str, **typed: str) -> Request:
@@ -222,6 +224,7 @@ class Browser:
             f"{'GET' if fields is None else 'POST'} {address} HTTP/1.1",
             f"Host: {HOST}",
             f"Origin: {ORIGIN}",
+            f"Referer: {self._referrer}",
             f"Accept-Language: {self.language}",
             "Cookie: " + "; ".join(f"{name}={value}" for name, value in self.cookies.items()),
             "Content-Type: application/x-www-form-urlencoded",

@@ -149,6 +149,16 @@ def _card_claims(sight: Sight, books: Books) -> Claims:
     elif held:
         yield "the money on hold", held in (books.holds({card}), books.holds({typed}))
 
+    if sight.page.state.startswith("card-"):
+        yield "the card is named", f"Prepaid card # {card[:8]}" in text
+        lines = re.findall(f"<td>[+]?{SUM}</td>", sight.page.html.replace("\N{NBSP}", " "))
+        *changes, balance = [int(re.sub("[,.]", "", each)) for each in lines] or [0]
+        yield "the account adds up", sum(changes) == balance == books.balances[card]
+        # No card is older than 90 days, but a sale that is being paid is between two lines.
+        is_paying = any(each["stage"] in {"reserving", "paying"} for each in books.sales.values())
+        is_explained = "Carried forward" not in text or sight.page.state == "card-joined"
+        yield "the account has no unexplained rest", is_explained or is_paying
+
     details = books.cards.get(typed, {})
     is_empty = not (books.balances.get(typed) or books.holds({typed}))
     refusals = {

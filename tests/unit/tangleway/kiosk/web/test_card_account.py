@@ -1,14 +1,16 @@
 """A card's page is its account, and lists show what each purchase has cost in the end."""
 
+import re
 from pathlib import Path
 
 import pytest
 
 from ledger_core.units import US_PER_S
-from tangleway.kiosk.desk import BlockCard, JoinCards
+from tangleway.kiosk.desk import BlockCard, CloseCard, JoinCards, PayOutCard
 from tangleway.kiosk.web.card_pages import SCANNED_US
+from tangleway.kiosk.web.phones import ONCE_S
 from tests.support.kiosk.memory_browser import Browser
-from tests.support.kiosk.visited_town import VisitedTown, visited_town
+from tests.support.kiosk.visited_town import CENT, VisitedTown, visited_town
 
 pytestmark = pytest.mark.heavy
 
@@ -169,3 +171,120 @@ async def test_receipts_and_a_parked_car_follow_the_money_of_a_lost_card(tmp_pat
         await owner.tap("Show my parking session", code=new)
         await owner.tap("I am at the exit")
         await town.until(owner, "Nothing is due")
+
+
+def account_of(phone: Browser) -> list[str]:
+    """Return the sums of a card's account, the balance last."""
+    return re.findall(r"<td>([+-]?[\d.]+)\s€</td>", phone.page.html)
+
+
+async def test_account_adds_up_with_a_pay_out_a_join_and_a_closing(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "gate") as town:
+        lost, new = await town.card(1_000), await town.card(100)
+        phone = await town.phone_with(lost)
+        await pay_toll(town, phone)
+        await town.staff(PayOutCard(card=lost, amount=150 * CENT))
+        await phone.open("/card")
+        assert account_of(phone) == ["+10.00", "-1.50", "-2.50", "6.00"]
+
+        number = (await town.staff(JoinCards(card=lost, into=new))).number
+        assert f"To card # {number}" in await phone.reload()
+        assert account_of(phone) == ["+6.00", "-6.00", "0.00"]
+
+        await town.staff(CloseCard(card=new))
+        page = await phone.open(f"/card/{new}")
+        assert account_of(phone) == ["+10.00", "+1.00", "-1.50", "-7.00", "-2.50", "0.00"]
+        assert f"Prepaid card # {number}" in page
+        assert "its rest of 6.00 €" in page
+        assert f"Card # {number} closed" in page
+        assert "This phone now pays with another card" in page
+
+
+@pytest.mark.parametrize("way", ["scanned", "typed", "joined"])
+async def test_charge_that_a_cards_page_lists_is_stopped_without_the_code(
+    tmp_path: Path, way: str
+) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        await charge(town, code := await town.card(1_000))
+        phone = town.phone()
+        if way == "scanned":
+            await phone.open(f"/card/{code}")
+        elif way == "typed":
+            await phone.open("/card")
+            await phone.tap("Show", code=code)
+        else:
+            await town.staff(JoinCards(card=code, into=(new := await town.card(100))))
+            await (phone := await town.phone_with(new)).open("/card")
+        await phone.follow("Show")
+        await phone.tap("Stop")
+        assert phone.page.state in {"stopping", "settling", "paid"}
+
+        await town.until(phone, "Charge again")
+        await phone.open("/at/mill/right")
+        assert ("Code on your prepaid card" in phone.text) is (way != "joined")
+
+
+async def test_stop_on_a_phone_without_the_card_is_carried_out_once_its_code_is_typed(
+    tmp_path: Path,
+) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        own = await charge(town, code := await town.card(1_000))
+        await charge(town, other := await town.card(1_000), "right")
+        phone, stranger = town.phone(), town.phone()
+        for each in (phone, stranger):
+            await each.open(own.page.address)
+            assert "The charge is not stopped yet" in await each.tap("Stop")
+        await stranger.tap("Stop", code=other)
+        assert "not known here" in await phone.tap("Stop", code="7KQM")
+        assert not any(each.is_ending for each in town.kiosk._live.values())
+
+        await phone.tap("Stop", code=code)
+        assert phone.page.state in {"stopping", "settling", "paid"}
+
+
+async def test_card_stays_remembered_when_it_is_scanned_again(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "gate") as town:
+        phone = await town.phone_with(code := await town.card(500))
+        await phone.open(f"/card/{code}")
+        await phone.tap("Use it on this phone")
+        town.clock._now_us += (ONCE_S + 1) * US_PER_S
+        assert "Your card holds 5.00 €" in await phone.open("/card")
+
+
+async def test_scan_list_and_receipt_say_that_the_card_has_run_out(tmp_path: Path) -> None:
+    reason = "Your card holds too little to charge any more"
+    async with visited_town(tmp_path, "mill") as town:
+        phone = await charge(town, await town.card(80))
+        await town.clock.sleep(90)
+        await town.until(phone, "Charge again")
+        await phone.open("/at/mill/left")
+        assert phone.page.panel.index(reason) < phone.page.panel.index("Charge for")
+        assert reason in phone.page.rows[0].text
+        await phone.follow("Receipt")
+        assert reason in await town.until(phone, "Total")
+        await phone.open("/at/mill/right")
+        assert reason not in phone.page.panel
+
+
+async def test_ended_charge_does_not_call_an_unblocked_card_blocked(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        phone = await charge(town, code := await town.card(1_000))
+        for is_blocked in (True, False):
+            await town.staff(BlockCard(card=code, is_blocked=is_blocked))
+        assert "Staff had blocked your card" in await town.until(phone, "Charge again")
+
+
+async def test_receipt_leads_back_to_the_cards_page_and_is_saved_without_its_address(
+    tmp_path: Path,
+) -> None:
+    async with visited_town(tmp_path, "gate") as town:
+        await pay_toll(town, await town.phone_with(code := await town.card(500)))
+        await town.clock.sleep(10)
+        await (phone := town.phone()).open(f"/card/{code}")
+        await phone.follow("Receipt")
+        number = phone.page.address.split("/")[2]
+
+        assert "Total 2.50 €" in await phone.follow("Save as a file")
+        assert not re.search(f"{number}|href=|src=", phone.page.html)
+        phone.back()
+        assert "Your card holds 2.50 €" in await phone.follow("Back")

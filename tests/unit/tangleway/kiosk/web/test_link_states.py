@@ -135,6 +135,22 @@ async def test_limit_and_name_are_changed_on_the_cards_page_without_a_tap(tmp_pa
         assert (await town.ids.payer_of("04A1"))[1] == 750 * CENT
 
 
+@pytest.mark.parametrize("limit", ["0.20", "0.80"])
+async def test_scan_says_that_the_daily_limit_has_ended_a_charge(
+    tmp_path: Path, limit: str
+) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        phone = await town.phone_with(await town.card(1_000))
+        await show_badge(town, phone, "04A1", limit)
+        await phone.tap("Yes, that was mine")
+        await town.plug()
+        await town.hold_up("04A1")
+        (live,) = town.kiosk.sales.running_for(town.ids.hash_of("04A1"))
+        await live.is_over.wait()
+        await phone.open("/at/mill/left")
+        assert "has reached its daily limit" in phone.page.panel
+
+
 async def test_question_and_confirmation_show_the_daily_limit(tmp_path: Path) -> None:
     async with visited_town(tmp_path, "mill") as town:
         phone = await town.phone_with(await town.card(1_000))
