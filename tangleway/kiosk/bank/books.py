@@ -152,9 +152,9 @@ class BankBooks:
         now_us = self._clock.now_us()
         if self.payments.provider.mode is not KeyMode.NO_KEY:
             if self._first_payment_us is None:
-                parts = (await self.payments.all_parts()).values()
-                own = (part for _, part in parts if not self.payments.is_left_test(part))
-                self._first_payment_us = min([now_us, *(each.opened_us for each in own)])
+                is_test = self.payments.provider.mode is KeyMode.TEST
+                first_us = self.payments.records.first_opened_us(with_tests=is_test)
+                self._first_payment_us = now_us if first_us is None else min(now_us, first_us)
             could_read = self._known.may_read_disputes
             await self._known.read_all(first_payment_us=self._first_payment_us)
             if could_read and not self._known.may_read_disputes:
@@ -164,9 +164,9 @@ class BankBooks:
 
     async def _book_news(self) -> None:
         if changed := set(self._known.changed):
-            if not changed <= self._sales.keys():
-                parts = await self.payments.all_parts()
-                self._sales |= {name: parts[name][0] for name in changed & parts.keys()}
+            for name in changed - self._sales.keys():
+                if (sale := self.payments.records.sale_with(name)) is not None:
+                    self._sales[name] = sale
             self._known.changed -= changed
             self._due |= {self._sales[name]: 0 for name in changed & self._sales.keys()}
 
@@ -179,9 +179,9 @@ class BankBooks:
 
     async def _book_payment(self, number: str) -> bool:
         """Issue the documents that a payment lacks; return False if it has no receipt yet."""
-        payment = await self.payments.any_record(number)
+        payment = await self.payments.records.get_any(number)
         while payment is not None and payment.passed_to:
-            payment = await self.payments.any_record(payment.passed_to)
+            payment = await self.payments.records.get_any(payment.passed_to)
         if payment is None or (payment.closed_us and not payment.taken):
             return True
         documents = await asyncio.to_thread(self._documents_of, payment)

@@ -5,8 +5,8 @@ has never had a link does not ask the provider.
 """
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.kiosk.bank.payment_store import BankPaymentStore
 from tangleway.kiosk.bank.provider import BankProvider, PaymentPage, PaymentStatus, ProviderError
-from tangleway.kiosk.bank.records import PAYMENT_NOTE
 from tangleway.runtime import JournalNotes, Runtime
 from tangleway.runtime.journal.note_kinds import NoteKind
 
@@ -30,10 +30,13 @@ class OldLinks:
     Args:
         runtime: The kiosk's journal and clock.
         provider: Keeps the links.
+        payments: The payments that have begun a sale.
         mark: Tells this kiosk's links from others of the same account.
     """
 
-    def __init__(self, runtime: Runtime, provider: BankProvider, *, mark: str) -> None:
+    def __init__(
+        self, runtime: Runtime, provider: BankProvider, payments: BankPaymentStore, *, mark: str
+    ) -> None:
         self._clock = runtime.clock
         self._journal = runtime.journal
         self._provider = provider
@@ -41,17 +44,20 @@ class OldLinks:
         self._read_note = JournalNotes(runtime.journal, READ_NOTE)
         self._read_us = 0
         self._asked_us = 0
-        self.sales: dict[str, str] = {}
-        """The numbers of the sales that were paid before this start, by the id of their page."""
+        self._payments = payments
 
     async def load(self) -> None:
         self._read_us = await self._read_note.get() or 0
         if not self._read_us:
             return
-        payments = await JournalNotes(self._journal, PAYMENT_NOTE).all()
-        self.sales = {each.page.id: number for number, each in payments.items() if each.page}
         if offers := await self._journal.notes(OFFER_NOTE):
             await self._journal.note_all(OFFER_NOTE.deleting(offers))
+
+    async def sale_of(self, page_id: str) -> str | None:
+        """Return the number of the kept sale that was paid on a page, if the kiosk had links."""
+        number = self._payments.sale_with(page_id) if self._read_us else None
+        payment = None if number is None else await self._payments.get(number)
+        return number if payment and payment.page and payment.page.id == page_id else None
 
     async def release_payments(self) -> None:
         """Release the payments that have no sale, if it is time to look for them.
@@ -81,7 +87,7 @@ class OldLinks:
         self._read_us = read_us
 
     async def _release(self, page: PaymentPage) -> None:
-        if page.id in self.sales:
+        if await self.sale_of(page.id) is not None:
             return
         state = await self._provider.state(page)
         if state.status is PaymentStatus.AUTHORISED:

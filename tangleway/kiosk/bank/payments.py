@@ -26,6 +26,7 @@ from ledger_core import UnavailableError
 from ledger_core.units import US_PER_DAY
 from tangleway.alerts.faults import Faults
 from tangleway.kiosk.bank.payment_alerts import PaymentAlerts, sum_text
+from tangleway.kiosk.bank.payment_store import BankPaymentStore
 from tangleway.kiosk.bank.provider import (
     BankProvider,
     KeyMode,
@@ -33,7 +34,7 @@ from tangleway.kiosk.bank.provider import (
     PaymentStatus,
     SumTooSmallError,
 )
-from tangleway.kiosk.bank.records import ARCHIVE_NOTE, PAYMENT_NOTE, BankPayment
+from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.refunds import BankRefunds
 from tangleway.kiosk.bank.repayments import KnownRepayments
 from tangleway.kiosk.cards.prepaid import PrepaidCards
@@ -43,7 +44,7 @@ from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.sale_store import load_sale, store_sale
 from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.negotiation import Service
-from tangleway.runtime import JournalNotes, Runtime
+from tangleway.runtime import Runtime
 from tangleway.runtime.accounts import TEST_CARD
 
 AUTHORISATION_US = 4 * US_PER_DAY
@@ -73,41 +74,34 @@ class BankPayments:
         self._journal = runtime.journal
         self._clock = runtime.clock
         self._log = runtime.log
-        self.records = JournalNotes(runtime.journal, PAYMENT_NOTE)
-        self.archive = JournalNotes(runtime.journal, ARCHIVE_NOTE)
+        self.records = BankPaymentStore(runtime.journal)
         self._locks = WeakValueDictionary[str, asyncio.Lock]()
         self.problems = PaymentAlerts(runtime.clock)
 
     async def load(self) -> None:
         """Load the refunds and losses of earlier starts."""
-        for payment in (await self.records.all()).values():
-            if payment.lost:
-                self.problems.note_loss(payment)
-        parts = (part for _, part in (await self.all_parts()).values())
-        await self.refunds.load({it.payment_id: it for it in parts if not self.is_left_test(it)})
+        await self.records.load()
+        for payment in await self.records.lost():
+            self.problems.note_loss(payment)
+        await self.refunds.load(self._part_at_provider)
 
-    async def all_parts(self) -> dict[str, tuple[str, BankPayment]]:
-        """Return each authorisation with the number of its sale, by the provider's id."""
-        recent = await self.records.all()  # First, because a payment may move to the archive.
-        return {
-            part.payment_id: (number, part)
-            for number, payment in (await self.archive.all() | recent).items()
-            for part in payment.parts
-            if part.payment_id and not payment.passed_to
-        }
-
-    async def any_record(self, sale: str) -> BankPayment | None:
-        """Return a sale's payment, even if the sale was deleted."""
-        return await self.records.get(sale) or await self.archive.get(sale)
+    async def _part_at_provider(self, payment_id: str) -> BankPayment | None:
+        """Return the authorisation with an id, unless the provider no longer knows it."""
+        sale = self.records.sale_with(payment_id)
+        payment = None if sale is None else await self.records.get_any(sale)
+        parts = () if payment is None else payment.parts
+        known = (each for each in parts if not self.is_left_test(each))
+        return next((each for each in known if each.payment_id == payment_id), None)
 
     async def note_booked(self, sale: str, refunds: Sequence[tuple[int, int]]) -> None:
         """Save the time and the sum of each credit note and correction of a sale's payment."""
         async with self._lock(sale):
-            notes = self.records if await self.records.get(sale) else self.archive
-            payment = await notes.get(sale)
+            is_archived = await self.records.get(sale) is None
+            payment = await self.records.get_any(sale)
             if payment is not None and payment.refunds != tuple(refunds):
                 refunded = sum(amount for _, amount in refunds)
-                await notes.set(sale, replace(payment, refunded=refunded, refunds=tuple(refunds)))
+                changed = replace(payment, refunded=refunded, refunds=tuple(refunds))
+                await self.records.save(changed, is_archived=is_archived)
 
     @property
     def alerts(self) -> Faults:
@@ -166,7 +160,7 @@ class BankPayments:
                     for part, total in self._refund_totals(payment, amount):
                         await self.refunds.order(part, total, is_new=is_new)
                 if is_new:
-                    await self.records.set(sale, replace(payment, seller_refunded=amount))
+                    await self.records.save(replace(payment, seller_refunded=amount))
 
     async def is_refunded(self, sale: str, amount: int) -> bool:
         """See `ExternalRefundPayments`."""
@@ -192,8 +186,10 @@ class BankPayments:
             if (payment := await self.records.get(sale)) is None:
                 await self._cards.forget(sale)
             elif payment.closed_us or not payment.payment_id:
-                kept = self.archive.change(sale, payment) if payment.cost or payment.taken else {}
-                await self._journal.note_all(kept | self.records.change(sale, None))
+                if payment.cost or payment.taken:
+                    await self.records.save(payment, is_archived=True)
+                else:
+                    await self.records.delete(sale)
                 self.problems.forget(sale)
 
     async def reduce(self, sale: str, amount: int) -> None:
@@ -218,8 +214,7 @@ class BankPayments:
                 expires_us = min(old.expires_us, new.expires_us)
                 new = replace(new, earlier=new.earlier + old.parts, expires_us=expires_us)
                 old = replace(old, earlier=(), passed_to=sale, closed_us=self._clock.now_us())
-                changes = self.records.change(earlier, old) | self.records.change(sale, new)
-                await self._journal.note_all(changes)
+                await self.records.save(old, new)
             return _reserved(new, amount)
 
     async def balance(self, payer: str, /) -> int | None:
@@ -372,7 +367,7 @@ class BankPayments:
         return min(payment.captured, due)
 
     async def _save(self, payment: BankPayment) -> BankPayment:
-        await self.records.set(payment.number, payment)
+        await self.records.save(payment)
         return payment
 
     def _lock(self, sale: str) -> asyncio.Lock:

@@ -9,7 +9,7 @@ paid it in cash. Money that a dispute has taken counts for an order even after t
 """
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from enum import StrEnum
 from weakref import WeakValueDictionary
@@ -121,8 +121,8 @@ class BankRefunds:
             alerts.add(f"refund {order.payment_id}", problem)
         return alerts
 
-    async def load(self, parts: Mapping[str, BankPayment]) -> None:
-        """Load the orders of earlier starts for some authorisations, which are by payment id."""
+    async def load(self, part_with: Callable[[str], Awaitable[BankPayment | None]]) -> None:
+        """Load the orders of earlier starts whose payment id `part_with` finds."""
 
         def read(file: Connection) -> list[_Order]:
             if not inspect(file).has_table(_TABLE.name):
@@ -130,9 +130,10 @@ class BankRefunds:
             return [_Order(**row._asdict()) for row in file.execute(select(_TABLE))]
 
         if isinstance(journal := self._runtime.journal, SqlJournal):
-            stored = await journal.transact(read)
-            self._orders = {it.payment_id: it for it in stored if it.payment_id in parts}
-            self._parts = {name: parts[name] for name in self._orders}
+            for order in await journal.transact(read):
+                if (part := await part_with(order.payment_id)) is not None:
+                    self._orders[order.payment_id] = order
+                    self._parts[order.payment_id] = part
 
     async def order(self, part: BankPayment, total: int, *, is_new: bool = False) -> None:
         """Order what the visitor lacks of a total, unless that much has been ordered before.

@@ -10,9 +10,9 @@ from aiohttp import ClientSession
 from ledger_core import Currency, InputError
 from tangleway.alerts.kinds.bank import TEST_KEY
 from tangleway.kiosk.bank.books import BankBooks
+from tangleway.kiosk.bank.payment_store import BankPaymentStore
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.bank.provider import KeyMode
-from tangleway.kiosk.bank.records import PAYMENT_NOTE
 from tangleway.kiosk.bank.sales import BankSales
 from tangleway.kiosk.bank.stripe import WITHOUT_CENTS, Stripe
 from tangleway.kiosk.bank.stripe_key import is_test_key, read_stripe_key
@@ -20,7 +20,7 @@ from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.records import RecordSettings
-from tangleway.runtime import JournalNotes, Runtime, end_tasks
+from tangleway.runtime import Runtime, end_tasks
 from tangleway.runtime.accounts import ReceiptBook
 from tangleway.settings import load
 
@@ -54,8 +54,9 @@ async def bank_payments(
     """
     key = read_stripe_key(Path(settings.stripe_key_file)) if settings.stripe_key_file else ""
     if not key:
-        saved = await JournalNotes(runtime.journal, PAYMENT_NOTE).all()
-        still_open = [each for each in saved.values() if each.is_open]
+        saved = BankPaymentStore(runtime.journal)
+        await saved.load()
+        still_open = [each for each in await saved.unfinished() if each.is_open]
         if not still_open:
             yield None
             return

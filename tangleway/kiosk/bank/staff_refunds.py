@@ -57,18 +57,14 @@ class StaffRefunds:
 
     async def _parts_of(self, sessions: set[str]) -> list[BankPayment]:
         """Return the authorisations that have paid some sessions."""
-        recent = await self._payments.records.all()
-        found = [
-            each
-            for each in (await self._payments.archive.all() | recent).values()
-            if each.taken and sessions.intersection(each.dialogues)
-        ]
+        found = await self._payments.records.of_dialogues(sessions)
         is_whole = sessions <= {name for each in found for name in each.dialogues}
         if is_whole and not any(map(self._payments.is_left_test, found)):
             return [
                 part for each in sorted(found, key=lambda it: it.closed_us) for part in each.parts
             ]
-        if any(each.number not in recent for each in found):  # No ledger's refund would reach it.
+        kept = [await self._payments.records.get(each.number) for each in found]
+        if None in kept:  # No ledger's refund would reach it.
             raise RefusedError("the kiosk no longer has this sale: refund it in Stripe's dashboard")
         return []
 

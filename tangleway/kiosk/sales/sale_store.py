@@ -15,6 +15,7 @@ from sqlalchemy import (
     ClauseElement,
     ColumnElement,
     ColumnExpressionArgument,
+    MetaData,
     Table,
     bindparam,
     func,
@@ -177,24 +178,24 @@ def change_sales(
 def write_sale(file: sqlite3.Connection, sale: VisitorSale) -> None:
     """Save a sale within a transaction."""
     if not _has_tables(file):
-        _create_tables(file)
+        create_tables(file, METADATA)
     values = _values_of(sale)
-    _upsert(SALES).run(file, **values)
+    upsert_into(SALES).run(file, **values)
     if (table := _SERVICE_TABLES.get(type(sale))) is not None:
-        _upsert(table).run(file, **values)
+        upsert_into(table).run(file, **values)
 
     _deletion(PARTS).run(file, sale=sale.number)
     for position, (dialogue, part) in enumerate(sale.parts.items()):
         key = {"sale": sale.number, "position": position, "dialogue": dialogue}
-        _upsert(PARTS).run(file, **key, **asdict(part))
+        upsert_into(PARTS).run(file, **key, **asdict(part))
     if sale.stage is SaleStage.ENDED and sale.has_cost:
-        _upsert(DUE_DOCUMENTS).run(file, sale=sale.number)
+        upsert_into(DUE_DOCUMENTS).run(file, sale=sale.number)
 
 
 def write_payments(file: sqlite3.Connection, payments: Iterable[SalePayment]) -> None:
     """Save the payments of a saved sale within a transaction."""
     for payment in payments:
-        _upsert(PAYMENTS).run(file, **asdict(payment))
+        upsert_into(PAYMENTS).run(file, **asdict(payment))
 
 
 def delete_sale(file: sqlite3.Connection, number: str) -> None:
@@ -263,7 +264,8 @@ def _decoders(kind: type[VisitorSale]) -> dict[str, Callable[[str], object]]:
 
 
 @functools.cache
-def _upsert(table: Table) -> SaleStatement:
+def upsert_into(table: Table) -> SaleStatement:
+    """Return the statement that adds a row, or replaces the one with its key."""
     statement = sqlite.insert(table)
     keys = list(table.primary_key)
     new = {each.name: statement.excluded[each.name] for each in table.c if not each.primary_key}
@@ -282,10 +284,11 @@ def _has_tables(file: sqlite3.Connection) -> bool:
     return bool(file.execute("PRAGMA table_info(kiosk_due_document)").fetchall())
 
 
-def _create_tables(file: sqlite3.Connection) -> None:
+def create_tables(file: sqlite3.Connection, metadata: MetaData) -> None:
+    """Create some tables with their indexes, within a transaction."""
     if not file.in_transaction:  # `sqlite3` begins none for these statements.
         file.execute("BEGIN")
-    for table in METADATA.tables.values():
+    for table in metadata.tables.values():
         file.execute(str(CreateTable(table).compile(dialect=_DIALECT)))
         for index in table.indexes:
             file.execute(str(CreateIndex(index).compile(dialect=_DIALECT)))

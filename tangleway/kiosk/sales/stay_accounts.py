@@ -175,12 +175,17 @@ class StayAccounts:
         Later accounts are proved when they are used. `OlderAccounts` searches the earlier ones.
         """
         if id(ledger) not in self._proved:
+            await self._accounts.track_lost()  # A restored journal lacks the latest ones.
             latest = (await self._accounts.used_numbers())[-2 * RECENT_ACCOUNTS :]
             await self._accounts.prove(ledger, await self.kept_numbers(latest))
             self._proved.add(id(ledger))
         # A full keyring drops its oldest keys, and running purchases must keep theirs.
         for wallet in self._accounts.wallets.values():
             prove_key(ledger, wallet.key_pair)
+
+    async def used_numbers(self) -> range:
+        """Return the numbers of all accounts so far."""
+        return await self._accounts.used_numbers()
 
     async def older_numbers(self) -> range:
         """Return the numbers of all accounts before the `RECENT_ACCOUNTS`."""

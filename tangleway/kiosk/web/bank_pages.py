@@ -220,7 +220,7 @@ class BankPages:
 
     async def _return_from_link(self, request: web.Request) -> web.Response:
         """Answer a phone that has paid on a shared link: see `payment_links`."""
-        if number := self._sales.old_links.sales.get(request.query.get(PAID_PAGE, "")):
+        if number := await self._sales.old_links.sale_of(request.query.get(PAID_PAGE, "")):
             return _redirect(f"/bank/{number}")
         return self._layout.render(request, "bank_old_link")
 

@@ -113,7 +113,7 @@ class Office:
         if is_old:
             self.stripe.capture(payment, cost, OLD_VERSION)
         record = replace(record, may_list_rest=is_old, dialogues=(payment.number * 12,))
-        await self.payments.records.set(payment.number, record)
+        await self.payments.records.save(record)
         for _ in range(len(self.stripe.faults) + 1):
             with suppress(UnavailableError):
                 await self.payments.capture(payment.number, cost * CENT)
@@ -148,7 +148,7 @@ class Office:
         record = await self.payments.records.get(payment.number)
         refunds = ((self._clock.now_us(), cents * CENT),)
         changed = replace(record, refunded=cents * CENT, refunds=refunds)
-        await self.payments.records.set(payment.number, changed)
+        await self.payments.records.save(changed)
         documents = self.book.of_sale((on or payment).number)
         self.book.issue(documents[0], refunded=documents[-1].refunded + cents * CENT, at=self._now)
 

@@ -149,6 +149,30 @@ async def test_refund_without_a_sale_raises_an_alert_although_another_car_is_par
         assert await owed(at) == []
 
 
+@pytest.mark.parametrize("loss", ["deleted", "restored", "deleted after its refund"])
+async def test_refund_of_a_parking_session_that_is_gone_becomes_a_debt_on_a_private_ledger(
+    town, loss
+):
+    town.is_private, is_passed_on = True, loss == "deleted after its refund"
+    async with town.playing(10_000), open_shop(town, car_park()) as shop:
+        async with town_kiosk(town, "square") as at:
+            card, paid = await parked_and_left(at)
+            await town.clock.sleep(90)
+            if is_passed_on:
+                await refund(town, shop.runtime, None)
+                assert await owed(at) == []
+            await at.kiosk._past.forget(f"sale of {card} at square")
+        if loss == "restored":
+            await town.journals["kiosk"].note(trip_accounts.NEXT_NOTE.name, None)
+        if not is_passed_on:
+            await refund(town, shop.runtime, None)
+
+        for _ in range(2):
+            async with town_kiosk(town, "square") as at:
+                assert [each.amount for each in await owed(at)] == [paid] * (not is_passed_on)
+                assert town.balance("kiosk") == GRANT
+
+
 async def test_money_that_came_back_at_once_is_no_debt_when_its_sale_is_gone(town):
     async with town.playing(10_000), open_shop(town, gate()) as shop:
         async with town_kiosk(town, "gate") as at:
