@@ -14,16 +14,16 @@ from tangleway.kiosk.sales.queries import ListedPurchase
 
 
 class StatementKind(StrEnum):
-    """What a line is about. This has all values of `ChangeKind`."""
+    """What a line is about, in the order of simultaneous ones. It has all of `ChangeKind`."""
 
     CARRIED_FORWARD = "carried forward"
     MADE = "made"
-    PAID_OUT = "paid out"
     JOINED = "joined"
-    CLOSED = "closed"
     MERGED = "merged"
     """Staff have joined two cards of this account, which leaves its balance as it is."""
     SHARED = "shared"
+    PAID_OUT = "paid out"
+    CLOSED = "closed"
     PURCHASES = "purchases"
     REFUNDS = "refunds"
     ON_HOLD = "on hold"
@@ -57,7 +57,7 @@ def statement_of(
         purchases: What these have bought.
     """
     events = [each for card in cards for each in _events(card, cards) if each.at_us > since_us]
-    events.sort(key=lambda each: each.at_us)
+    events.sort(key=lambda each: (each.at_us, list(StatementKind).index(each.kind), -each.amount))
     if summary.status is CardStatus.JOINED:  # Its history is in the other card's account.
         events = [each for each in events if each.kind is StatementKind.JOINED][-1:]
 
