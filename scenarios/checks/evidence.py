@@ -105,6 +105,8 @@ class LedgerRecord:
     """The ledger's time at which the record was accepted. [µs since the Unix epoch]"""
     parents: tuple[str, ...] = ()
     """Ids of the two earlier records that this one refers to."""
+    signed: bytes = b""
+    """The whole record."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

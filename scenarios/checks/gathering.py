@@ -227,6 +227,7 @@ def ledger_record(record: Records, at_us: int) -> LedgerRecord:
         digest=record["digest"].tobytes().hex(),
         at_us=at_us,
         parents=(record["parent_a"].tobytes().hex(), record["parent_b"].tobytes().hex()),
+        signed=record.tobytes(),
     )
 
 

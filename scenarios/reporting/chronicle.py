@@ -12,6 +12,7 @@ class Chronicle:
     def __init__(self) -> None:
         self.finals: list[PlotPoint] = []
         self.final_sizes: list[PlotPoint] = []
+        self.checkpoint: tuple[int, bytes] = (0, b"")
         self._event_log = RunEventLog()
         self._alarms: dict[tuple[str, str], Incident] = {}
         self._ends: list[Incident] = []
@@ -29,7 +30,8 @@ class Chronicle:
                 words = f"alarm about {about}: {reason}"
                 moment = Incident(kind="alarm", whom=by, words=words, from_us=at_us)
                 self._alarms.setdefault((by, about), moment)
-            case FinalityMoved(size=size, wait_ms=wait_ms):
+            case FinalityMoved(size=size, wait_ms=wait_ms, root=root):
+                self.checkpoint = (size, root)
                 self.final_sizes.append(PlotPoint(at_us, size))
                 if wait_ms is not None:
                     self.finals.append(PlotPoint(at_us, wait_ms))

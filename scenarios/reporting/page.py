@@ -9,6 +9,7 @@ from scenarios.checks.skipped import LINES_MAX, steps_given_up
 from scenarios.reporting.change_marks import change_list
 from scenarios.reporting.charts import shape
 from scenarios.reporting.figures import Figure
+from scenarios.reporting.forgery import forgery_section
 from scenarios.reporting.lanes import faults_figure, serving_figure
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.planning import answers, site_figures, town_figures
@@ -81,7 +82,7 @@ def _summary(picture: Picture) -> str:
     grid = "".join(_figure_html(figure, look="full") for figure in grid_figures)
     return (
         f"{sentences(picture)}{_skipped_steps(picture)}{grid}"
-        f"{earnings_table(picture)}{_receipt_help(picture)}"
+        f"{earnings_table(picture)}{forgery_section(picture)}{_receipt_help(picture)}"
     )
 
 

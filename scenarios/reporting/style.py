@@ -62,7 +62,7 @@ background:var(--card);font-size:18px}
 .plots{display:grid;grid-template-columns:repeat(auto-fit,minmax(min(100%,480px),1fr));gap:20px}
 figure{margin:0;padding:16px 16px 12px;background:var(--card);border-radius:6px;min-width:0}
 figure h3{font-size:16px;margin:0 0 8px}
-figure.full{margin-bottom:20px}
+figure.full{margin-bottom:20px}.forged{margin-top:16px;max-width:920px}
 header figure{max-width:640px}header .tiles{margin:0 0 20px}header h2{margin-top:20px}
 .full .room,.wide{overflow-x:auto}
 .full .room svg{min-width:760px}

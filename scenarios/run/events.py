@@ -92,6 +92,8 @@ class FinalityMoved:
     wait_ms: float | None
     """How long the latest final record waited for its quorum of signatures; None if its acceptance
     was not observed. [ms]"""
+    root: bytes = b""
+    """The root of the Merkle tree that they have signed."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -116,4 +116,5 @@ class Listening:
             return
         wait = self.finality.final(event.note, event.at_us)
         wait_ms = None if wait is None else wait.wait_us / US_PER_MS
-        self._report(FinalityMoved(self.finality.size, self.finality.signers, wait_ms))
+        final = self.finality
+        self._report(FinalityMoved(final.size, final.signers, wait_ms, final.root))

@@ -58,6 +58,11 @@ class TrustWatch:
         """Number of records that a quorum has signed."""
         return self._finality.size
 
+    @property
+    def checkpoint(self) -> tuple[int, bytes]:
+        """Size and root of the last tree that a quorum has signed."""
+        return self._finality.size, self._finality.root
+
     def take(self, event: Message) -> None:
         """Process an event that the node has published."""
         for published in read_event(event, self._gaps):

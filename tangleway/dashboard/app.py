@@ -130,6 +130,7 @@ class DashboardApp(ViewApp):
         Binding("y", "copy_id", "Copy", show=False),
         Binding("a", "acknowledge", "Acknowledge", show=False),
         Binding("m", "locate", "Map", show=False),
+        Binding("T", "tamper", "Tamper", show=False),
         Binding("colon", "command_palette", "Palette", show=False),
         Binding("question_mark", "help", "Help"),
         Binding("q", "quit", "Quit"),
@@ -387,7 +388,9 @@ class DashboardApp(ViewApp):
             subject = session.receipt or subject
         if subject:
             self.copy_to_clipboard(subject)
-        self.notify(f"copied {subject}" if subject else "select something first", markup=False)
+        # Nothing tells whether the terminal takes it; tmux does not by default.
+        sent = f"sent to the terminal's clipboard: {subject}"
+        self.notify(sent if subject else "select something first", markup=False)
 
     def action_locate(self) -> None:
         """Show the selected agent, or the selected session's buyer, on the map."""
@@ -400,6 +403,15 @@ class DashboardApp(ViewApp):
         """Show an agent on the map."""
         self.action_go(MapPane.NAME)
         self.screen_stack[0].query_one(MapPane).point_at(name)
+
+    def action_tamper(self) -> None:
+        """Show which checks a forged copy of the selected transaction fails."""
+        if self.screen_stack[0].query_one(TanglePane).forge(self.pane.subject):
+            self.action_go(TanglePane.NAME)
+        elif self.viewer.shown.ledger.is_restricted:
+            self.notify("this ledger shows its transactions only to their parties and its auditors")
+        else:
+            self.notify("there is no transaction to copy yet")
 
     def action_help(self) -> None:
         """Show help on all keys and symbols."""
@@ -479,6 +491,7 @@ def _palette_commands(dashboard: DashboardApp, names: Sequence[str]) -> Iterator
     yield SystemCommand("Find", "rows that contain a text", dashboard.action_find)
     yield SystemCommand("Copy id", "of the selected item", dashboard.action_copy_id)
     yield SystemCommand("Show on the map", "the selected agent", dashboard.action_locate)
+    yield SystemCommand("Tamper", "check a forged copy of a payment", dashboard.action_tamper)
     yield SystemCommand("Theme", "choose other colours", dashboard.action_change_theme)
     yield SystemCommand("Help", "all keys and signs", dashboard.action_help)
     yield SystemCommand(

@@ -40,7 +40,7 @@ def legend(model: Model, signs: Signs) -> Line:
 
 def meaning(model: Model) -> list[Line]:
     """Return an explanation of the chart for first-time viewers, in three lines."""
-    how_to_select = " Select one with the arrow keys; Enter opens its page."
+    how_to_select = " Select one with the arrow keys; Enter opens its page, and T forges a copy."
     return [
         (Span(" Each transaction refers to two earlier ones, so any change would be noticed."),),
         (Span(_finality_rule(model)),),

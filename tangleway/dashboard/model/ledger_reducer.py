@@ -49,6 +49,7 @@ def apply_state(model: Model, state: LedgerState) -> None:
         )
     if state.final_size > model.tangle.final_size:
         model.tangle.final_size = state.final_size
+        model.tangle.final_root = state.final_root
         model.ledger.unsigned_us = 0
 
 
@@ -83,6 +84,7 @@ def apply_finality(model: Model, final: RecordsFinal) -> None:
         final.size, at_us=final.ledger_at_us, seen_us=final.at_us, names=names
     )
     if final.size > before:
+        model.tangle.final_root = final.root
         model.ledger.unsigned_us = 0
     model.ledger.record_signatures(names, final.size, final.at_us)
     has_waited_for_start = not before and any(name in model.run.processes for name in names)

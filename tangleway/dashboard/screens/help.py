@@ -17,7 +17,7 @@ KEYS = (
     ("Screens", "1 overview 2 agents 3 sessions 4 tangle 5 ledger 6 map 7 log"),
     ("Move", "arrows h j k l PgUp PgDn Home End   Tab next table   click a row"),
     ("Pages", "Enter opens the selected item, Esc goes back but does not quit"),
-    ("Tangle", "arrows select a transaction   End newest   v only the table"),
+    ("Tangle", "arrows select   End newest   v only the table   T forge a copy"),
     ("Map", "m finds the selected agent   arrows, click select   5: five cars"),
     ("Sort", "< > other column   r reverse   click a title   f follow the row"),
     ("Find", "/ text   !without   column:text"),

@@ -11,6 +11,7 @@ from scenarios import find_scenario, load_scenario
 from scenarios.checks.loads import QuarterLoad
 from scenarios.reporting import page_of
 from scenarios.reporting.city import PlayedCity
+from scenarios.reporting.forgery import forgery_section
 from scenarios.reporting.timeline import StageTimeline
 from scenarios.simulation import simulate
 from tests.support.processes.accessibility import violations_of
@@ -34,6 +35,21 @@ def test_playback_page_is_one_small_self_contained_file(picture):
     assert len(page.encode()) < PAGE_BYTES_MAX
     assert not re.search(r"(?:src|href)=|url\(|@import|https?://(?!www\.w3\.org)", page)
     assert page.count("<script") == 2
+
+
+def test_page_shows_that_a_payment_passes_the_checks_that_its_forged_copy_fails(picture):
+    section = forgery_section(picture)
+
+    assert section in page_of(picture)
+    assert re.findall(r'class="sign (\w+)"', section) == ["good", "bad"] * 3
+    assert "the forged payment" in section
+
+
+def test_page_without_validators_says_that_it_has_no_checkpoint(picture):
+    section = forgery_section(msgspec.structs.replace(picture, checkpoint=None))
+
+    assert re.findall(r'class="sign (\w+)"', section) == ["good", "bad"] * 2
+    assert "no validators sign this ledger" in section
 
 
 def test_name_containing_a_script_tag_is_escaped(picture):

@@ -51,3 +51,8 @@ def picture(app: DashboardApp) -> str:
     """
     strips = app.screen._compositor.render_strips()
     return "\n".join(strip.text.rstrip() for strip in strips) + "\n"
+
+
+def is_ascii_screen(screen: str) -> bool:
+    """Return whether a picture is ASCII, but for scroll bars, which the driver replaces."""
+    return all(each.isascii() or each in "▁▂▃▄▅▆▇█" for each in screen)

@@ -20,7 +20,7 @@ from tangleway.dashboard.recording import Recorder
 from tangleway.dashboard.run_files import RECORDING_FILE
 from tangleway.dashboard.run_window import RunWindowApp
 from tests.support.dashboard.page_text import text
-from tests.support.dashboard.received import at, began, model_of, news, records, session, tx_id
+from tests.support.dashboard.received import at, began, key, model_of, news, records, session, tx_id
 from tests.support.patience import PATIENCE_S
 from tests.unit.tangleway.dashboard.small_city import AGREED_SESSION, advert, town
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
@@ -90,6 +90,29 @@ def test_tangle_edges_connect_a_transaction_to_its_actual_parents():
 
     assert text(lines[3:6]) == text(expected.lines()[3:6])
     assert words(lines).count("anna pays 1.50") == words(lines).count("to berta") == 4
+
+
+def test_tangle_in_a_rush_shows_the_parents_of_its_newest_transactions():
+    rush = (records(2, number, parents=(number - 20, number - 19)) for number in range(20, 39))
+    model = model_of(began(), records(1, *range(20)), *rush)
+
+    cells = entry_cells(model.tangle, (), columns=76, rows=9)
+
+    assert list(cells) == [tx_id(each) for each in (17, 18, 19, 36, 37, 38)]
+
+
+@pytest.mark.parametrize(
+    ("name", "shown"),
+    [
+        ("commuter-birch-12", "commuter-birch-12"),
+        ("a-very-long-name-of-a-car-12", "a-very-long-name…-12"),
+    ],
+)
+def test_tangle_label_keeps_a_long_name_beside_a_large_amount(name, shown):
+    model = model_of(began(keys={key("anna"): "treasury", key("berta"): name}), records(1, 0))
+    model.tangle.transactions[tx_id(0)].amount = 400_000 * 10**6
+
+    assert f"{shown} gets 400 000.00" in words(tangle_lines(model, Signs(), columns=76, rows=9))
 
 
 def test_followed_transaction_stays_visible_while_the_tangle_grows():

@@ -103,7 +103,7 @@ async def test_agent_names_are_not_parsed_as_textual_markup() -> None:
     async with app.run_test(size=(100, 40), notifications=True) as pilot:
         await pilot.press("y")
         await pilot.pause()
-        assert f"copied {name}" in picture(app)
+        assert f"clipboard: {name}" in picture(app)
         await pilot.press("colon", *"nobody")
         await pilot.pause()
         await app.workers.wait_for_complete()
