@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from functools import cached_property
 from statistics import fmean
 from typing import Annotated
 
@@ -14,6 +15,9 @@ from vehicle_agent.simulated.roads.road_map import MapSource, Position
 
 OFF_MAP_M = 2_000
 """Coordinates that are farther from every place are a mistake, such as swapped numbers. [m]"""
+
+NAMED_PLACES_MAX = 40
+"""On a map with more places, their names are ids of junctions, which tell a resident nothing."""
 
 _Degree = Annotated[float, msgspec.Meta(ge=-180, le=180)]
 _Degrees = tuple[_Degree, _Degree]
@@ -35,6 +39,7 @@ class PlaceFinder:
         self._positions = positions
         self._source = source
         self._streets: dict[str, set[str]] = {}
+        self._labels: dict[str, str] = {}
         for name, ends in streets:
             if name:
                 self._streets.setdefault(name, set()).update(positions.keys() & set(ends))
@@ -57,6 +62,28 @@ class PlaceFinder:
                 with suppress(msgspec.ValidationError):  # A whole number has become a text.
                     return self._at(*msgspec.convert((lat, lon), _Degrees, strict=False))
         return place
+
+    def label(self, place: str) -> str:
+        """Return what people call a place: its streets, unless it has a telling name of its own."""
+        if place not in self._labels:
+            is_id = len(self._positions) > NAMED_PLACES_MAX or place.isdigit()
+            has_streets = is_id and place in self._positions and self._streets_at
+            self._labels[place] = self._street_words(place) if has_streets else place
+        return self._labels[place]
+
+    @cached_property
+    def _streets_at(self) -> dict[str, list[str]]:
+        streets: dict[str, list[str]] = {}
+        for name in sorted(self._streets):
+            for place in self._streets[name]:
+                streets.setdefault(place, []).append(name)
+        return streets
+
+    def _street_words(self, place: str) -> str:
+        if place in self._streets_at:
+            return " / ".join(self._streets_at[place][:2])
+        nearest = self._nearest(self._positions[place], self._streets_at)
+        return f"a place near {self._streets_at[nearest][0]}"
 
     def _at(self, lat: float, lon: float) -> str:
         if not self._source.is_located:

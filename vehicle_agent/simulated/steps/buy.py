@@ -58,7 +58,7 @@ class BuyStep:
         if service_s := session.terms.limits.time_s_max:
             self._car.report(f"being served at {session.memory.partner_name}")
             await self._clock.sleep_story(service_s)
-            self._car.report(f"at {self._car.place}")
+            self._car.report_place()
 
     async def _fund_request(self, step: Buy) -> PurchaseRequest:
         """Make the budget available, and return the request for the item."""

@@ -84,4 +84,4 @@ class StepContext:
     async def wait_for_end(self, session: BuyerSession) -> None:
         await wait_for_end(session, self.clock)
         self.expenses.count_ended_dialogues()
-        self.car.report(f"at {self.car.place}")
+        self.car.report_place()

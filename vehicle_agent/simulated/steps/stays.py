@@ -266,7 +266,7 @@ class ParkingStays:
         if await session.begin(0):
             await self.park(visit, session, left_s=left_s)
         await wait_for_end(session, self._clock, from_inside=True)
-        self._car.report(f"at {self._car.place}")
+        self._car.report_place()
 
     async def _save_promise(self, stay: CarParkStay, amount: int) -> None:
         order = PurchaseOrder(seller="", at_most=max(1, amount))
