@@ -13,6 +13,7 @@ from tangleway.dashboard.screens.booked_sessions import BookedSessionsPane
 from tangleway.dashboard.screens.gate_keys import GateKeysPane
 from tangleway.dashboard.screens.gates import GatePane
 from tangleway.dashboard.screens.help import GATE_KEYS, KEYS, SALES_KEYS, SITE_KEYS
+from tangleway.dashboard.screens.map import MapPane
 from tangleway.dashboard.screens.outlets import OutletsPane
 from tangleway.dashboard.screens.overview import OverviewPane
 from tangleway.dashboard.screens.page import PagePane
@@ -43,6 +44,7 @@ WITH_KEYS = (
     DashboardApp,
     ViewApp,
     RunWindowApp,
+    MapPane,
     PagePane,
     TanglePane,
     CityMap,

@@ -6,13 +6,14 @@ from itertools import chain, islice
 from tangleway.alerts.alert import Alert
 from tangleway.basics.quantity_text import kw_text
 from tangleway.basics.text_width import cell_len
+from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.dashboard.drawing.bar import seen_since
 from tangleway.dashboard.drawing.bars import bars, bars_below
 from tangleway.dashboard.drawing.messages import entry, messages_of, value_lines
 from tangleway.dashboard.drawing.page import Entry, Look, row, tabs, wanted
 from tangleway.dashboard.drawing.signs import ACTIVITIES, LEVELS, SOURCES
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, fit
-from tangleway.dashboard.drawing.words import age, moment, price_cell, session_tone
+from tangleway.dashboard.drawing.words import age, moment, price_cell, seller_price, session_tone
 from tangleway.dashboard.model import (
     Model,
     ShownAgent,
@@ -64,6 +65,7 @@ def agent_page(model: Model, name: str, look: Look) -> list[Line]:
         return [(Span(f" there is no agent {name}"),)]
     head = [
         *_heading_lines(model, agent, look),
+        *_itinerary_lines(agent, look),
         *_money_lines(model, agent),
         *_debt_lines(model, agent),
         *_recent_chart_lines(model, agent, look),
@@ -119,6 +121,21 @@ def _telemetry_texts(agent: ShownAgent) -> Iterator[str]:
         yield f"{agent.charge_percent:.1f} % charged"
     if agent.power_w:
         yield f"{kw_text(agent.power_w)} kW"
+    if agent.price is not None:
+        yield f"asks {seller_price(agent)}"
+
+
+def _itinerary_lines(agent: ShownAgent, look: Look) -> Iterator[Line]:
+    """Yield a vehicle's steps: those behind it, the present one, and those to come."""
+    is_done = agent.activity == VehicleActivity.DONE
+    arrow = ">" if look.signs.is_ascii else "►"
+    for index, (number, text) in enumerate(agent.itinerary.items()):
+        sign = " "
+        tone = Tone.DIM if is_done or number < agent.step else Tone.PLAIN
+        if number == agent.step and not is_done:
+            sign = arrow
+            tone = Tone.STRONG
+        yield row("" if index else "itinerary", Span(f"{sign} {number + 1}. {text}", tone))
 
 
 def _debt_lines(model: Model, agent: ShownAgent) -> Iterator[Line]:

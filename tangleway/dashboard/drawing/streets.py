@@ -50,13 +50,37 @@ class Streets:
     Args:
         places: The position of each place.
         roads: The places that each road connects; those with an unknown place are left out.
+        names: The street of each road, if the map has streets.
+        shapes: The bends of each road, if the map has bends. Each straight part of such a road
+            then counts as a road of its own.
     """
 
-    def __init__(self, places: Mapping[str, Position], roads: Sequence[tuple[str, str]]) -> None:
-        self.ends = [ends for ends in roads if ends[0] in places and ends[1] in places]
+    def __init__(
+        self,
+        places: Mapping[str, Position],
+        roads: Sequence[tuple[str, str]],
+        *,
+        names: Sequence[str] = (),
+        shapes: Sequence[Sequence[Position]] = (),
+    ) -> None:
+        self.ends: list[tuple[str, str]] = []
         """The two places that each road connects."""
-        self._lines = [(places[begin], places[end]) for begin, end in self.ends]
-        self._lengths = [max(1.0, math.dist(*line)) for line in self._lines]
+        self.lines: list[tuple[Position, Position]] = []
+        """The positions of those places."""
+        self.names: list[str] = []
+        """The street of each road; empty if it has none."""
+        self._parts: dict[frozenset[str], range] = {}
+        for index, (begin, end) in enumerate(roads):
+            if begin in places and end in places:
+                bends = shapes[index] if index < len(shapes) else ()
+                stops = (begin, *(f"\0{index} {number}" for number in range(len(bends))), end)
+                parts = range(len(self.ends), len(self.ends) + len(bends) + 1)
+                self._parts.setdefault(frozenset((begin, end)), parts)
+                self.ends += itertools.pairwise(stops)
+                self.lines += itertools.pairwise((places[begin], *bends, places[end]))
+                self.names += [names[index] if index < len(names) else ""] * len(parts)
+
+        self._lengths = [max(1.0, math.dist(*line)) for line in self.lines]
         self._roads_at: dict[str, list[int]] = {}
         for road, ends in enumerate(self.ends):
             for place in ends:
@@ -132,13 +156,22 @@ class Streets:
         begin = self.spot(here)
         end = self.spot(there, near=begin.road) if begin else None
         legs = self.way(begin, end) if begin and end else ()
-        return tuple(self._lines[leg.road][round(leg.end)] for leg in legs[:-1])
+        return tuple(self.lines[leg.road][round(leg.end)] for leg in legs[:-1])
+
+    def roads_through(self, places: Sequence[str]) -> list[int]:
+        """Return the roads of a route that passes these places."""
+        pairs = map(frozenset, itertools.pairwise(places))
+        return [road for pair in pairs for road in self._parts.get(pair, ())]
+
+    def position(self, where: "Location") -> Position:
+        """Return the position of a point on a road, or beside the roads."""
+        return self._position(*where) if isinstance(where, RoadSpot) else where
 
     def _square(self, position: Position) -> tuple[int, int]:
         return int(position[0] // self._square_m), int(position[1] // self._square_m)
 
     def _position(self, road: int, part: float) -> Position:
-        (x_m, y_m), (end_x_m, end_y_m) = self._lines[road]
+        (x_m, y_m), (end_x_m, end_y_m) = self.lines[road]
         return x_m + part * (end_x_m - x_m), y_m + part * (end_y_m - y_m)
 
     def _leg_between(self, road: int, begin: float, end: float) -> Leg:
@@ -146,7 +179,7 @@ class Streets:
 
     def _distance_and_part(self, road: int, position: Position) -> tuple[float, float]:
         """Return the distance to a road [m], and the nearest position on it."""
-        (begin_x_m, begin_y_m), (end_x_m, end_y_m) = self._lines[road]
+        (begin_x_m, begin_y_m), (end_x_m, end_y_m) = self.lines[road]
         across_m = end_x_m - begin_x_m
         up_m = end_y_m - begin_y_m
         along = (position[0] - begin_x_m) * across_m + (position[1] - begin_y_m) * up_m
@@ -206,13 +239,14 @@ class Motion:
         self._streets = streets
         self._tracks: dict[str, _Track] = {}
 
-    def where(self, name: str, position: Position, now_us: int) -> Location:
+    def where(self, name: str, position: Position, now_us: int, *, is_paused: bool = False) -> Location:
         """Return where the map shows a car at a given time.
 
         Args:
             name: The car's name.
             position: The position in its latest message.
             now_us: The viewer's time; if it goes back, cars jump. [µs]
+            is_paused: Whether time stands still, so that the car must be where it has reported.
         """
         track = self._tracks.get(name)
         if track is None or now_us < track.at_us:
@@ -221,6 +255,9 @@ class Motion:
         elif track.reported != position:
             track = self._next_track(track, position, now_us)
             self._tracks[name] = track
+        if is_paused:
+            track.begin = track.target
+            track.legs = ()
         return track.where(now_us)
 
     def _stationary_track(self, position: Position, now_us: int) -> _Track:

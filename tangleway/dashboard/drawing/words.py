@@ -3,11 +3,11 @@
 from tangleway.basics.quantity_text import compact_duration, rough_duration
 from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.spans import Tone
-from tangleway.dashboard.model import Model, ShownSession, price as in_tokens
+from tangleway.dashboard.model import Model, ShownAgent, ShownSession, price as in_tokens
 from tangleway.dashboard.model.amounts import money_unit
 from tangleway.dashboard.model.purchase_steps import SHORT_UNITS
 from tangleway.dashboard.model.sessions import BROKEN
-from tangleway.negotiation import describe
+from tangleway.negotiation import SELLERS, describe
 
 
 def age(seconds: float) -> str:
@@ -40,6 +40,14 @@ def price_unit(session: ShownSession) -> str:
     """Return the unit of a session's price, such as `€/kWh`."""
     per = describe(session.service).price_unit
     return money_unit() + SHORT_UNITS.get(per, f" {per}".rstrip())
+
+
+def seller_price(seller: ShownAgent) -> str:
+    """Return a seller's present price with its unit, such as `0.34 €/kWh`; empty if unknown."""
+    if seller.price is None:
+        return ""
+    per = SELLERS[seller.role].price_unit if seller.role in SELLERS else ""
+    return f"{in_tokens(seller.price)} {money_unit()}{SHORT_UNITS.get(per, f' {per}')}".strip()
 
 
 def rate(value: float | None) -> str:

@@ -82,6 +82,12 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """The vehicle's speed. [km/h]"""
     charge_percent: float | None = None
     """A vehicle's state of charge. [%]"""
+    route: tuple[str, ...] = ()
+    """The places along a vehicle's present drive."""
+    itinerary: dict[int, str] = {}
+    """A vehicle's steps around the present one, in words, by their number from 0."""
+    step: int = -1
+    """The number of its present step; -1 before the first."""
     power_w: float = 0.0
     """Power that a charger delivers. [W]"""
     limit_w: float | None = None
@@ -244,6 +250,12 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         self.activity = plain(fields.get("activity"), LINE_LENGTH_MAX) or activity_in(self.doing)
         self.position_m = position_of(fields.get("position_m")) or self.position_m
         self.speed_kmh = number(fields.get("speed_kmh"))
+        if isinstance(route := fields.get("route"), list):
+            self.route = tuple(plain(place) for place in route[:ROUTE_PLACES_KEPT])
+        if "itinerary" in fields:
+            steps = islice(_as_mapping(fields["itinerary"]).items(), STEPS_KEPT)
+            self.itinerary = {int(at): plain(text) for at, text in steps if _is_number(at)}
+            self.step = whole(fields.get("step"))
         if "charge_percent" in fields:
             self.charge_percent = number(fields["charge_percent"])
             self.charges.add(at_us // 1_000_000, self.charge_percent)
@@ -388,6 +400,12 @@ class ShownAgent(msgspec.Struct, kw_only=True):
 PLACES_KEPT = 50
 """Maximum number of outlets and bays of one seller whose sales are kept; sellers report no more."""
 
+ROUTE_PLACES_KEPT = 1_000
+"""Maximum number of places of a vehicle's route; a message has no room for more."""
+
+STEPS_KEPT = 20
+"""Maximum number of steps of a vehicle's itinerary; vehicles report fewer."""
+
 FAULTS_KEPT = 300
 """Maximum number of faults kept for one agent. No site has so many outlets."""
 
@@ -433,6 +451,10 @@ def position_of(value: object) -> tuple[float, float] | None:
         case [int() | float() as x_m, int() | float() as y_m] if max(abs(x_m), abs(y_m)) < FAR_M:
             return float(x_m), float(y_m)
     return None
+
+
+def _is_number(text: str) -> bool:
+    return text.isascii() and text.isdigit() and len(text) < 10
 
 
 def _two_numbers(value: object) -> tuple[int, int]:

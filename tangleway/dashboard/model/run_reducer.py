@@ -57,7 +57,14 @@ def apply_run_started(model: Model, began: RunBegan) -> None:
         source.ended = False
         source.dismissed = False
 
-    model.city = City(places=began.places, roads=began.roads, gates=began.gates, river=began.river)
+    model.city = City(
+        places=began.places,
+        roads=began.roads,
+        road_names=tuple(plain(name, NAME_LENGTH_MAX) for name in began.road_names),
+        road_shapes=began.road_shapes,
+        gates=began.gates,
+        river=began.river,
+    )
     for key, name in began.keys.items():
         model.learn(key, plain(name, NAME_LENGTH_MAX))
     keys = {name: key for key, name in model.names.items()}

@@ -18,7 +18,7 @@ KEYS = (
     ("Move", "arrows h j k l PgUp PgDn Home End   Tab next table   click a row"),
     ("Pages", "Enter opens the selected item, Esc goes back but does not quit"),
     ("Tangle", "arrows select   End newest   v only the table   T forge a copy"),
-    ("Map", "m finds the selected agent   arrows, click select   5: five cars"),
+    ("Map", "z Z zoom  f follow  arrows select or move  m finds  5: five cars"),
     ("Sort", "< > other column   r reverse   click a title   f follow the row"),
     ("Find", "/ text   !without   column:text"),
     ("Sessions", "v shows or hides quotes   Enter opens the whole diagram"),

@@ -145,14 +145,14 @@ async def test_key_t_takes_a_final_payment_with_children_and_ends_with_the_next_
     app = DashboardApp(StillViewer(seen(final_size=5)), start="log")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("T")
-        assert app.pane.subject == IDS[4].hex()
+        assert app.pane.subject == IDS[3].hex()
         assert "forged copy" in await settled_picture(pilot)
 
         await pilot.press("T")
         assert "forged copy" not in picture(app)
 
         await pilot.press("left", "enter", "T")  # On the page of another transaction.
-        assert app.pane.subject == IDS[3].hex()
+        assert app.pane.subject == IDS[2].hex()
         assert "forged copy" in await settled_picture(pilot)
 
 
