@@ -97,6 +97,10 @@ class Town {
 
     for (const thing of [...this.shops, ...this.places]) this.measure(thing);
     for (const car of this.cars) car.text = null;
+    this.notes = [...this.map.querySelectorAll("small")].map((note) => ({
+      x: note.offsetLeft + note.offsetWidth / 2, y: note.offsetTop + note.offsetHeight / 2,
+      width: note.offsetWidth, height: note.offsetHeight,
+    }));
   }
 
   measure(thing) {
@@ -143,7 +147,7 @@ class Town {
     }
 
     // A label that comes earlier gets the better side. A few sellers never give way.
-    const isCrowded = this.shops.length > FEW, taken = [];
+    const isCrowded = this.shops.length > FEW, taken = [...this.notes];
     const first = [
       ...this.shops.filter((shop) => shop.isOurs || !isCrowded),
       ...this.cars.filter((car) => car.isOurs),
