@@ -1,11 +1,10 @@
-"""Draws the dashboard from a recording of a real run."""
+"""Draws the dashboard from a recording."""
 
 import asyncio
 import subprocess
 from pathlib import Path
 
 from docs.pictures.terminal import save_svg
-from ledger_core.units import US_PER_S
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.replaying import ReplayViewer
@@ -16,8 +15,11 @@ from tests.unit.tangleway.dashboard.still_site import settled_picture
 SIZE = (120, 35)
 """Size of the terminal: columns and rows."""
 
-MOMENT = 0.4
-"""Fraction of the run that has passed in the pictures: most cars are busy then."""
+MOMENT_S = 112
+"""The second of the recording that the map shows: the morning peak."""
+
+CAR = "commuter-hill-3"
+"""A car that drives round the toll then."""
 
 
 class Moment(ReplayViewer):
@@ -38,21 +40,22 @@ class Moment(ReplayViewer):
 
 
 def draw(folder: Path) -> None:
-    """Run a scenario with fifty cars, and write `dashboard_map.svg`."""
-    file = folder / "rush.rec"
-    run = ["tangleway", "run", "rush_hour", "--headless", "--data", folder / "data"]
-    subprocess.run([*run, "--record", file], stdout=subprocess.DEVNULL, check=True)
-    recording = Recording(file)
-    viewer = Moment(recording, clock=SystemClock())
-    viewer.seek(MOMENT * (recording.ended_us - recording.began_us) / US_PER_S)
-    asyncio.run(draw_screen(DashboardApp(viewer, start="map"), title="tangleway dashboard"))
+    """Simulate the included district, and write `dashboard_map.svg`."""
+    file = folder / "district.rec"
+    command = ["tangleway", "simulate", "district", "--record", file]
+    subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
+    viewer = Moment(Recording(file), clock=SystemClock())
+    viewer.seek(MOMENT_S)
+    asyncio.run(draw_screen(DashboardApp(viewer), title="tangleway dashboard", car=CAR))
 
 
 async def draw_screen(
-    app: DashboardApp, *, title: str, name: str = "", has_sales: bool = False
+    app: DashboardApp, *, title: str, name: str = "", has_sales: bool = False, car: str = ""
 ) -> None:
     """Write `dashboard_<name>.svg`, by default with the name of the screen."""
     async with app.run_test(size=SIZE) as pilot:
         await until(lambda: app.viewer.shown.booked or not has_sales, "the journal's sales")
+        if car:
+            app.locate(car)
         await settled_picture(pilot)
         save_svg(f"dashboard_{name or app.pane.NAME}.svg", app.export_screenshot(title=title))

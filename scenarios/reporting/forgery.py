@@ -49,8 +49,8 @@ def forgery_section(picture: Picture) -> str:
         f" {safe(payment.payee)}. This page has changed that amount in a copy, and has checked"
         " both with the ledger's own verifiers. The ledger is unchanged.</p>"
         '<div class="wide" tabindex="0"><table><tr><th>check</th><th>original</th>'
-        f"<th>forged copy</th><th></th></tr><tr><td>amount</td><td>{true}</td><td><b>{forged}</b>"
-        f"</td><td></td></tr>{rows}</table></div>"
+        "<th>forged copy</th><th>why it fails</th></tr>"
+        f"<tr><td>amount</td><td>{true}</td><td><b>{forged}</b></td><td></td></tr>{rows}</table></div>"
         + (_drawing(picture.entries, drawn, len(later)) if later else "")
     )
 

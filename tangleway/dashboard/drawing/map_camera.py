@@ -60,7 +60,9 @@ class MapFrame(NamedTuple):
         """Return a line of a round length, followed by that length."""
         longest_m = self.column_m * max(3, min(SCALE_COLUMNS_MAX, self.columns // 4))
         decade_m = 10 ** math.floor(math.log10(longest_m))
-        length_m = max(each * decade_m for each in (1, 2, 5) if each * decade_m <= longest_m * 1.001)
+        length_m = max(
+            each * decade_m for each in (1, 2, 5) if each * decade_m <= longest_m * 1.001
+        )
         first, line, last = "|-|" if signs.is_ascii else "├─┤"
         between = line * (round(length_m / self.column_m) - 1)
         words = f"{length_m / 1000:g} km" if length_m >= 1000 else f"{length_m:g} m"

@@ -34,14 +34,14 @@ def line_marks(
         for begin, end in _visible(frame, segments):
             angle = math.atan2(ROW_COLUMNS * (end[0] - begin[0]), end[1] - begin[1])
             stroke = ASCII_LINES[round(angle / (math.pi / 4)) % len(ASCII_LINES)]
-            for cell in _steps(begin, end, 1, 1):
+            for cell in _steps(begin, end):
                 is_crossing = {strokes.get(cell), stroke} in ({"-", "|"}, {"+", stroke})
                 strokes[cell] = "+" if is_crossing else stroke
         return strokes
 
     dots: dict[tuple[int, int], int] = {}
     for begin, end in _visible(frame, segments):
-        for y, x in _steps(begin, end, 4, 2):
+        for y, x in _steps(begin, end, down=4, across=2):
             cell = (y // 4, x // 2)
             dots[cell] = dots.get(cell, 0) | BRAILLE_DOTS[y % 4][x % 2]
     return {cell: chr(BRAILLE + bits) for cell, bits in dots.items()}
@@ -50,7 +50,7 @@ def line_marks(
 def crossed_cells(frame: MapFrame, segments: Iterable[Segment]) -> Iterator[tuple[int, int]]:
     """Yield the map's cells along some lines."""
     for begin, end in _visible(frame, segments):
-        yield from _steps(begin, end, 1, 1)
+        yield from _steps(begin, end)
 
 
 def name_places(
@@ -71,7 +71,7 @@ def name_places(
         is_upright = high > STEEPNESS_MIN * wide
         if is_upright and high < ROW_COLUMNS * len(name):
             continue
-        cells = sorted({cell for begin, end in parts for cell in _steps(begin, end, 1, 1)})
+        cells = sorted({cell for begin, end in parts for cell in _steps(begin, end)})
         middle = (fmean(row for row, _ in cells), fmean(column for _, column in cells))
         cells.sort(key=lambda cell: _length(cell, middle))
         reach = range(-(len(name) // 2), len(name) - len(name) // 2)
@@ -90,10 +90,14 @@ def _length(begin: Point, end: Point) -> float:
     return math.hypot(ROW_COLUMNS * (end[0] - begin[0]), end[1] - begin[1])
 
 
-def _steps(begin: Point, end: Point, down: int, across: int) -> Iterator[tuple[int, int]]:
+def _steps(
+    begin: Point, end: Point, *, down: int = 1, across: int = 1
+) -> Iterator[tuple[int, int]]:
     """Yield the points of a line on a grid that divides each cell this many times."""
-    y, x = int(begin[0] * down), int(begin[1] * across)
-    high, wide = int(end[0] * down) - y, int(end[1] * across) - x
+    y = int(begin[0] * down)
+    x = int(begin[1] * across)
+    high = int(end[0] * down) - y
+    wide = int(end[1] * across) - x
     steps = max(abs(high), abs(wide), 1)
     for step in range(steps + 1):
         yield y + round(high * step / steps), x + round(wide * step / steps)
@@ -104,7 +108,8 @@ def _visible(frame: MapFrame, segments: Iterable[Segment]) -> Iterator[tuple[Poi
     ends = (frame.rows - 1e-6, frame.columns - 1e-6)
     for segment in segments if frame.rows and frame.columns else ():
         begin, end = ([at + 0.5 for at in frame.exact_cell(each)] for each in segment)
-        first, last = 0.0, 1.0
+        first = 0.0
+        last = 1.0
         for start, stop, limit in zip(begin, end, ends, strict=True):
             if not (max(start, stop) >= 0 and min(start, stop) <= limit):
                 last = -1.0
@@ -113,7 +118,8 @@ def _visible(frame: MapFrame, segments: Iterable[Segment]) -> Iterator[tuple[Poi
                 first = max(first, enters)
                 last = min(last, leaves)
         if first <= last:
-            high, wide = end[0] - begin[0], end[1] - begin[1]
+            high = end[0] - begin[0]
+            wide = end[1] - begin[1]
             yield (
                 (begin[0] + first * high, begin[1] + first * wide),
                 (begin[0] + last * high, begin[1] + last * wide),

@@ -239,7 +239,9 @@ class Motion:
         self._streets = streets
         self._tracks: dict[str, _Track] = {}
 
-    def where(self, name: str, position: Position, now_us: int, *, is_paused: bool = False) -> Location:
+    def where(
+        self, name: str, position: Position, now_us: int, *, is_paused: bool = False
+    ) -> Location:
         """Return where the map shows a car at a given time.
 
         Args:
