@@ -8,8 +8,10 @@ import signal
 import sys
 from typing import TYPE_CHECKING, NoReturn, cast
 
+from textual import events
 from textual._xterm_parser import XTermParser
 from textual.drivers.linux_driver import LinuxDriver
+from textual.message import Message
 
 from tangleway.basics.encodable_text import encodable
 
@@ -47,7 +49,7 @@ class TerminalDriver(LinuxDriver):
                 return
             text = decoder.decode(_OLD_MOUSE_REPORT.sub(b"", data))
             for event in (*(parser.feed(text) if text else ()), *parser.tick()):
-                self.process_message(event)
+                self.process_message(with_capital(event))
         self._read()  # The shell must not get the last reports of the mouse.
 
     def _read(self) -> bytes | None:
@@ -60,6 +62,14 @@ class TerminalDriver(LinuxDriver):
             return b""
         except OSError:
             return None
+
+
+def with_capital(event: Message) -> Message:
+    """Return `O` for Shift and `o`, which kitty's protocol may report without its text."""
+    if isinstance(event, events.Key) and re.fullmatch(r"shift\+[a-z]", event.key):
+        letter = event.character or event.key[-1].upper()
+        return events.Key(letter, letter)
+    return event
 
 
 def can_replace(driver: type) -> bool:

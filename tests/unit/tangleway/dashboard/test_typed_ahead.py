@@ -4,6 +4,7 @@ import pytest
 from textual._xterm_parser import XTermParser
 
 from tangleway.dashboard.screens.confirm import TOO_EARLY
+from tangleway.dashboard.terminal_driver import with_capital
 from tests.support.dashboard.questions import answer, read_question
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.evening_site import HISTORY, SALES, VIEW
@@ -29,7 +30,7 @@ def commands(monkeypatch):
 
 def paste(app, text):
     for event in XTermParser().feed(text):
-        app.post_message(event)
+        app.post_message(with_capital(event))
 
 
 async def warned(app):
@@ -94,3 +95,11 @@ async def test_pasted_plate_does_not_reset_a_station(monkeypatch):
         await warned(app)
 
     assert "reset" not in verbs
+
+
+async def test_capital_o_in_kittys_protocol_asks_about_all_barriers():
+    app = gates_app(CAR_PARK, start="parking")
+    async with app.run_test(size=(80, 24)):
+        await until(lambda: "bay-1" in picture(app), "the cars")
+        paste(app, "\x1b[111;2u")
+        await until(lambda: "Open ALL barriers" in picture(app), "the question")
