@@ -215,7 +215,7 @@ async def test_a_barrier_that_does_not_open_costs_the_visitor_nothing(
         async with phone_of(settings) as phone:
             await phone.load("/at/gate")
             await phone.tap(code=code)
-            page = await phone.until("Back")
+            page = await phone.until("Try again")
         assert "Nothing was paid" in page
         assert "The gate did not open" in page
         assert await at.cards.balance(await at.cards.find(code)) == 5 * TOKEN

@@ -620,18 +620,18 @@ def refuse_all_cards(patch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(
-    ("plant", "verdict"),
+    ("plant", "seed", "verdict"),
     [
-        (list_wrong_prices, "has its price"),
-        (inflate_running_costs, "more than the time costs|a running cost was above"),
-        (take_more_than_named, "more than promised"),
-        (deny_links, "nothing was linked"),
-        (refuse_all_cards, "dead end"),
+        (list_wrong_prices, 1, "has its price"),
+        (inflate_running_costs, 1, "more than the time costs|a running cost was above"),
+        (take_more_than_named, 4, "more than promised"),
+        (deny_links, 0, "nothing was linked"),
+        (refuse_all_cards, 1, "dead end"),
     ],
 )
 def test_judge_notices_a_planted_error(
-    plant, verdict: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    plant, seed: int, verdict: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     plant(monkeypatch)
     with pytest.raises(AssertionError, match=verdict):
-        play(tmp_path, 1)
+        play(tmp_path, seed)

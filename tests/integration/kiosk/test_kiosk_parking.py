@@ -147,7 +147,7 @@ async def test_car_can_pay_and_exit_after_the_kiosk_was_killed(
             before = await anna.balance()
             assert 0 < 10 * TOKEN - before < HOUR_PRICE
             await anna.load("/at/square")
-            (shown,) = re.findall(r"until you pay: at most ([\d.]*\d)", anna.text)
+            (shown,) = re.findall(r"open the exit <b>(?:up to )?([\d.]*\d)", anna.text)
             assert square.inside == 1
             page, text = anna.address, anna.text
             await anna.tap(code="")
