@@ -293,7 +293,7 @@ class VisitorPurchases:
             energy_wh = live.purchases.energy_wh + unbilled_wh
             before = live.progress and (live.progress.time_s, live.progress.has_begun)
             if before != (progress.time_s, progress.has_begun):
-                live.time_counted_us = heard_us
+                live.time_counted_s = self._clock.story_s()
             live.progress = msgspec.structs.replace(progress, cost=cost, energy_wh=energy_wh)
             live.obstacle = obstacle_of(progress)
             if progress.energy_wh:

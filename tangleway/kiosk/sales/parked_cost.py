@@ -4,7 +4,6 @@ A car park sends a bill only every few minutes, so the time since its last one i
 """
 
 from ledger_core import Currency
-from ledger_core.units import US_PER_S
 from tangleway.kiosk.offers.named_sums import (
     SUM_HOLDS_S,
     TAP_TO_BILL_S,
@@ -26,8 +25,7 @@ class ParkedCost:
         self._speed = clock.speed
         self.tariff = terms.tariff
         billed_s = 0 if live.progress is None else live.progress.time_s
-        since_us = max(0, clock.now_us() - live.time_counted_us)
-        self.stayed_s = billed_s + int(since_us * clock.speed / US_PER_S)
+        self.stayed_s = billed_s + int(clock.story_s() - live.time_counted_s)
         """[simulated s]"""
 
     @classmethod
