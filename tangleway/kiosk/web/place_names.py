@@ -1,13 +1,14 @@
 """The names of places for visitors, in place of the ids of sellers and bays."""
 
+import re
 from collections.abc import Mapping
 
 from tangleway.kiosk.reasons import translatable
 from tangleway.kiosk.web.languages import Wording
 from tangleway.negotiation import VIA, Service
 
-SITE_SUFFIXES = {Service.PARK: "-parking", Service.TOLL: "-toll"}
-"""What a site adds to its name for the seller of a service."""
+_SUFFIX = re.compile("(?<=.)-(parking|toll)$")
+"""What a site adds to its name for its car park and its toll gate."""
 
 VEHICLE_CLASSES = frozenset(
     {
@@ -35,10 +36,14 @@ class PlaceNames:
         self._names = names
         self._words = words
 
+    def site(self, seller: str) -> str:
+        """Return the name of a seller, whatever it sells."""
+        return self._names.get(seller) or _SUFFIX.sub("", seller)
+
     def of(self, seller: str, service: str, outlet: str = "") -> str:
         """Return the name of an outlet, a car park or a toll gate."""
         kind = Service(service)
-        site = self._names.get(seller) or seller.removesuffix(SITE_SUFFIXES.get(kind, ""))
+        site = self.site(seller)
         if kind is Service.CHARGE:
             return self._words.gettext("%(seller)s, outlet %(place)s", seller=site, place=outlet)
         if seller in self._names:

@@ -1,6 +1,7 @@
 """In Chromium, each state of each page is accessible, fits a small screen, and updates in place."""
 
 import json
+import re
 from contextlib import asynccontextmanager, redirect_stdout
 from io import StringIO
 from pathlib import Path
@@ -101,6 +102,12 @@ def test_tour_visits_each_template_and_each_state(gallery):
     files = [each for each in TEMPLATES.glob("*.html") if "{% extends" in each.read_text()]
     assert {each.stem for each in files} - gallery.templates == {"sale_layout"}
     assert {*SaleState, *LinkState, *LinkListState, *CardStatus} - gallery.states == set()
+
+
+def test_each_refusal_asks_for_the_focus(gallery):
+    refusals = [name for name in gallery.pages if re.search("^refused| refused|second card", name)]
+    assert len(refusals) > 2
+    assert [name for name in refusals if " autofocus" not in gallery.pages[name]["en"]] == []
 
 
 async def test_axe_finds_no_serious_violation_in_any_state(gallery, tmp_path):
