@@ -2,7 +2,8 @@
 
 from scenarios.reporting.picture import Incident, PlotPoint
 from scenarios.run.event_log import RunEventLog
-from scenarios.run.events import FinalityMoved, RunEvent, TimeIsUp
+from scenarios.run.events import ChangeBegan, FinalityMoved, RunEvent, TimeIsUp
+from scenarios.schema.change_table import ChangeTable
 from tangleway.supervision.events import LieFound
 
 
@@ -13,6 +14,7 @@ class Chronicle:
         self.finals: list[PlotPoint] = []
         self.final_sizes: list[PlotPoint] = []
         self.checkpoint: tuple[int, bytes] = (0, b"")
+        self.changes: list[ChangeTable] = []
         self._event_log = RunEventLog()
         self._alarms: dict[tuple[str, str], Incident] = {}
         self._ends: list[Incident] = []
@@ -35,6 +37,8 @@ class Chronicle:
                 self.final_sizes.append(PlotPoint(at_us, size))
                 if wait_ms is not None:
                     self.finals.append(PlotPoint(at_us, wait_ms))
+            case ChangeBegan(change=change):
+                self.changes.append(change)
             case TimeIsUp(limit_s=limit_s):
                 words = f"time is up after {limit_s:g} s"
                 self._ends.append(Incident(kind="death", whom="story", words=words, from_us=at_us))

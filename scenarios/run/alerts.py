@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 
 from scenarios.checks.skipped import SKIPPED_EVENT
-from scenarios.run.events import AgentSaid, RunEvent
+from scenarios.run.events import AgentSaid, ChangeFailed, RunEvent
 from scenarios.simulation.alerts import ALERT_LASTS_S, AlertLog
 from tangleway.basics.recent_warnings import given_up
 
@@ -49,7 +49,10 @@ class RunAlerts:
         self._read_bytes: dict[Path, int] = {}
 
     def take(self, event: RunEvent) -> None:
-        """Record the alerts in a seller's telemetry."""
+        """Record the alerts in a seller's telemetry, and a change that has failed."""
+        if isinstance(event, ChangeFailed):
+            text = f"a change has failed: {event.reason}"
+            self._add("scenario", {f"change at {event.change.at_s:g} s": text})
         if not isinstance(event, AgentSaid) or event.kind != "seller":
             return
 

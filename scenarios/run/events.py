@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypeAlias
 
+from scenarios.schema.change_table import ChangeTable
+from scenarios.schema.document import Scenario
 from tangleway.supervision.events import ProcessEvent
 
 DATABASE = "database"
@@ -49,6 +51,22 @@ class ClockStarted:
     """The real time of the scenario's first midnight. [µs since 1970]"""
     begins_s: float
     """The scenario's beginning, from that midnight. [simulated s]"""
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeBegan:
+    """A change of the running town has begun."""
+
+    change: ChangeTable
+    scenario: Scenario
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeFailed:
+    """A change could not be carried out. The run goes on without it."""
+
+    change: ChangeTable
+    reason: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +149,8 @@ RunEvent: TypeAlias = (
     ScenarioBegan
     | ScenarioStepBegan
     | ClockStarted
+    | ChangeBegan
+    | ChangeFailed
     | ProcessEvent
     | ProcessFaultInjected
     | DatabaseFaultInjected

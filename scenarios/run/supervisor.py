@@ -62,6 +62,15 @@ class Supervisor:
         for failure in filter(None, outcomes):
             raise failure
 
+    async def add(self, part: Part) -> None:
+        """Start a process in a running town, whose other processes do not depend on it.
+
+        Raises:
+            ProcessFailedError: It did not start.
+        """
+        async with self._starting:
+            await self._new_keeper(part).start()
+
     async def finished(self, parts: Iterable[Part]) -> None:
         """Wait until each of these processes has finished its work or failed permanently."""
         for part in parts:
@@ -82,6 +91,10 @@ class Supervisor:
         if name in self._keepers:
             self._keepers[name].strike(away_s)
 
+    def end_outage(self, name: str) -> None:
+        """Restart a process earlier than `strike` has planned."""
+        self._keepers[name].end_outage()
+
     def serving(self, parts: Iterable[Part]) -> Part | None:
         """Return the process that is active now, or None if none of them is."""
         return next((part for part in parts if self._keepers[part.name].serves), None)
@@ -99,14 +112,17 @@ class Supervisor:
         async with self._starting:
             if self._failed:
                 return None
-            keeper = Keeper(part, folder=self._folder, tell=self._report, server=self._server)
-            self._keepers[part.name] = keeper
             try:
-                await keeper.start()
+                await self._new_keeper(part).start()
             except ProcessFailedError as failure:
                 self._failed = True
                 return failure
             return None
+
+    def _new_keeper(self, part: Part) -> Keeper:
+        keeper = Keeper(part, folder=self._folder, tell=self._report, server=self._server)
+        self._keepers[part.name] = keeper
+        return keeper
 
 
 def process_rows(keepers: Iterable[Keeper]) -> tuple[ProcessRow, ...]:

@@ -1,5 +1,6 @@
 """Checks that a change fits its scenario and the changes that it has so far."""
 
+from collections import Counter
 from collections.abc import Iterator
 
 from ledger_core import InputError, format_money
@@ -45,6 +46,33 @@ def check_fits(change: ChangeTable, scenario: Scenario, *, names_taken: frozense
         _check_funds(change.add, scenario)
     else:
         _check_failure(change, scenario)
+
+
+def check_processes_of_changes(scenario: Scenario) -> None:
+    """Check that a run with real processes can make a scenario's changes.
+
+    Raises:
+        ScenarioError: A failure would stop other agents too, or a new process has a taken name.
+    """
+    tables = [table for kind in MEMBER_TABLES for table in getattr(scenario, kind)]
+    shared = Counter(table.process for table in tables if table.process)
+    for number, change in enumerate(scenario.change):
+        key = f"change[{number}]"
+        if change.add is not None and (taken := shared.keys() & change.add.names):
+            raise ScenarioError(
+                f"{key}.add.name: a process has the name {min(taken)!r}: choose another one"
+            )
+        if change.fail is not None and any(fault.operator for fault in scenario.fault):
+            raise ScenarioError(
+                f"{key}.fail: a scenario with fault.operator allows no other failure: delete one"
+            )
+        for table in tables:
+            if table.name == change.fail and shared[table.process] > 1:
+                raise ScenarioError(
+                    f"{key}.fail: {table.name} shares the process {table.process!r}, so others"
+                    " would fail too: delete the key process from its table, or use tangleway"
+                    " simulate SCENARIO"
+                )
 
 
 def seller_change(change: ChangeTable) -> SellerChange:

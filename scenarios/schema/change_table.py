@@ -18,7 +18,7 @@ OUTAGE_MAX_S = 366 * S_PER_DAY
 class ChangeTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A change that nobody in the town expects. It has one of the keys `set`, `add` and `fail`.
 
-    It follows everything else that happens at its time. Only simulations support changes.
+    It follows everything else that happens at its time.
 
     Raises:
         ValueError: Its keys do not belong together.

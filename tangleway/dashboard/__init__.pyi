@@ -20,8 +20,10 @@ from .observed import (
 )
 from .run_files import (
     CARD_FILE as CARD_FILE,
+    CHANGES_SOCKET as CHANGES_SOCKET,
     HAPPENINGS_FILE as HAPPENINGS_FILE,
     RECORDING_FILE as RECORDING_FILE,
+    STEERED_FILE as STEERED_FILE,
     RunCard as RunCard,
     newest_run as newest_run,
     read_card as read_card,

@@ -5,6 +5,8 @@
                        read it, since a broker's address may contain a password
 ``happenings.jsonl``   the runner's events as they happen, one per line
 ``run.recording``      everything that a viewer has received, for a replay after the run
+``changes.sock``       the socket at which the runner takes changes, while the scenario runs
+``steered.toml``       the scenario with those changes, once there is one
 =====================  ============================================================================
 
 The runner writes all of them. Any number of viewers can read them, and need nothing else. The
@@ -29,6 +31,12 @@ HAPPENINGS_FILE = "happenings.jsonl"
 
 RECORDING_FILE = "run.recording"
 """Name of the file with the recording, in the run's folder."""
+
+CHANGES_SOCKET = "changes.sock"
+"""Name of the socket at which the runner takes changes, in the run's folder."""
+
+STEERED_FILE = "steered.toml"
+"""Name of the file with the scenario and the changes from its dashboards, in the run's folder."""
 
 CARD_MODE = 0o600
 """Access rights of the card file. Only its owner can read it, because it may contain a broker's

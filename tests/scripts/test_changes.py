@@ -262,7 +262,18 @@ def test_number_that_was_probably_meant_in_another_unit_warns_at_the_scripts_lin
     assert caught[0].filename == __file__
 
 
-def test_live_run_refuses_changes():
-    scenario = read(mill(change=[{"at_s": "09:00", "set": "mill", "closed": True}])).story
-    with pytest.raises(InputError, match="change: this only works in a simulation"):
-        check_live(scenario)
+@pytest.mark.parametrize(
+    ("row", "words"),
+    [
+        ({"fail": "mill", "for_s": 60}, r"change\[0\].fail: mill shares the process 'sites'"),
+        ({"add": {"name": "sites", "itinerary": []}}, "a process has the name 'sites'"),
+    ],
+)
+def test_live_run_refuses_a_change_that_would_hit_a_shared_process(row, words):
+    table = mill(change=[{"at_s": "09:00", **row}])
+    [site] = table["charger"]
+    check_live(read(table).story)
+
+    table["charger"] = [site | {"name": name, "process": "sites"} for name in ("mill", "port")]
+    with pytest.raises(InputError, match=words):
+        check_live(read(table).story)
