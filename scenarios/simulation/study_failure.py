@@ -82,8 +82,8 @@ async def prepare_failure(process: AgentProcess, *, lasts_s: float) -> float:
 async def repeat_stops(site: AgentProcess, cars: Iterable[AgentProcess]) -> None:
     """Tell a restarted charger at once which cars have stopped their charges meanwhile.
 
-    A simulated outlet has no sensor for its cable, and a car's own next repetition can be minutes
-    of a study away. Until then, the site would charge and bill a car that has left.
+    A simulated outlet has no sensor for its cable, and a car's own next repetition can be
+    simulated minutes away. Until then, the site would charge and bill a car that has left.
     """
     stopped = [
         session

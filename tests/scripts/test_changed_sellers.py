@@ -271,6 +271,18 @@ def test_car_that_leaves_a_failed_charger_pays_for_what_it_got(lasts):
     assert metered_kwh(run) == pytest.approx(sale["kwh"], abs=0.01)
 
 
+@pytest.mark.parametrize("away", ["45 min", "2 h"])
+def test_charger_that_a_fault_has_killed_bills_nothing_more_to_a_car_that_has_left(away):
+    cars = [car("car", "08:00", CHARGE | {"leaves_s": "09:30"})]
+    fault = {"kill": "mill", "at_s": "09:00", "away_s": away}
+
+    run, _ = play({"charger": [MILL], "vehicle": cars, "fault": [fault]})
+
+    [sale] = run.sales
+    assert sale["kwh"] <= 11 * (9 - sale["start_h"]) + 0.005
+    assert sum(row["kw"] for row in run.power if row["hour"] >= 9.5) / 4 < 0.005
+
+
 @pytest.mark.parametrize("whom", ["park", "node"])
 def test_long_failure_costs_a_car_park_no_more_than_a_fault(whom):
     scenario = {"car_park": [PARK], "vehicle": [car("car", "08:00", PARKING)]}
