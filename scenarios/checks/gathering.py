@@ -79,6 +79,11 @@ def gather(
     ), journal_times(entry for _, entry in entries)
 
 
+def read_sides(cast: Cast) -> list[Side]:
+    """Return the sides in all journals of a run."""
+    return [side_of(cast, it, entry) for it in cast.agents for entry in _read_entries(cast, it)]
+
+
 def _read_visits(cast: Cast) -> tuple[VisitResult, ...]:
     """Return the results of the visitors; none if the run was stopped before they had left."""
     files = [cast.journal_path(agent).with_name(VISITS_FILE) for agent in cast.agents]

@@ -1,8 +1,9 @@
 """Records faults and alarms of a running scenario, with their times, for the report."""
 
+from ledger_core.units import US_PER_S
 from scenarios.reporting.picture import Incident, PlotPoint
 from scenarios.run.event_log import RunEventLog
-from scenarios.run.events import ChangeBegan, FinalityMoved, RunEvent, TimeIsUp
+from scenarios.run.events import ChangeBegan, ClockStarted, FinalityMoved, RunEvent, TimeIsUp
 from scenarios.schema.change_table import ChangeTable
 from tangleway.supervision.events import LieFound
 
@@ -15,6 +16,10 @@ class Chronicle:
         self.final_sizes: list[PlotPoint] = []
         self.checkpoint: tuple[int, bytes] = (0, b"")
         self.changes: list[ChangeTable] = []
+        self.has_clock_started = False
+        self.took_s = 0.0
+        """The time from the first event to the latest one. [s]"""
+        self._began_us = 0
         self._event_log = RunEventLog()
         self._alarms: dict[tuple[str, str], Incident] = {}
         self._ends: list[Incident] = []
@@ -27,7 +32,11 @@ class Chronicle:
             at_us: The event's time. [µs since the Unix epoch]
         """
         self._event_log.take(happening, at_us)
+        self._began_us = self._began_us or at_us
+        self.took_s = (at_us - self._began_us) / US_PER_S
         match happening:
+            case ClockStarted():
+                self.has_clock_started = True
             case LieFound(by=by, about=about, reason=reason):
                 words = f"alarm about {about}: {reason}"
                 moment = Incident(kind="alarm", whom=by, words=words, from_us=at_us)

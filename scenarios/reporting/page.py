@@ -131,6 +131,8 @@ def _run_details(picture: Picture) -> str:
 
 
 def _checks_sign(picture: Picture) -> str:
+    if picture.is_stopped:
+        return '<span class="sign">Stopped early, so nothing was checked</span>'
     number = len(picture.findings)
     broken = sum(not finding.ok for finding in picture.findings)
     bad = f"{broken} of {count(number, 'check')} failed"
@@ -146,7 +148,8 @@ def _verdict(picture: Picture) -> str:
     )
     if picture.steps and not broken:
         details = "<br>They concern payments and safety, not how well the cars were served."
-    return f'<div class="verdict {"bad" if broken else "good"}"><b>{result}</b>{details}</div>'
+    look = "" if picture.is_stopped else "good"
+    return f'<div class="verdict {"bad" if broken else look}"><b>{result}</b>{details}</div>'
 
 
 def _key_numbers(picture: Picture) -> str:
@@ -183,7 +186,8 @@ def _details(picture: Picture) -> str:
     parts.append(_plots(figures(picture)))
 
     parts.append(privacy(picture))
-    parts.append(f"<h2>Checks</h2>{findings_table(picture)}")
+    if not picture.is_stopped:
+        parts.append(f"<h2>Checks</h2>{findings_table(picture)}")
     if any(not session.is_good for session in picture.sessions):
         parts.append(f"<h2>Sessions that went wrong</h2>{failed_sessions(picture)}")
     parts.append(f"<h2>Sessions</h2>{_sessions_section(picture)}")

@@ -47,6 +47,9 @@ def sentences(picture: Picture) -> str:
         else "There were no faults"
     )
     money_text = "no money is missing" if picture.ok else "not everything was paid, see below"
+    if picture.is_stopped:
+        arrival_text = "nobody took a fee"
+        money_text = "the run was stopped before its checks"
     buyers_text = count(len(buyers), "buyer" if bought["data"] or bought["capacity"] else "vehicle")
     return (
         f"<p>{buyers_text} made {count(len(rows), 'purchase')} at"
