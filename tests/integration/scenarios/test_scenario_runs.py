@@ -220,17 +220,21 @@ def test_missing_postgresql_raises_an_error_with_the_install_command(
     assert caught.value.exit_code == 3
 
 
-def test_sigterm_stops_all_processes_of_a_run_and_writes_no_result(tmp_path: Path) -> None:
+def test_sigterm_stops_all_processes_of_a_run_and_leaves_only_its_page(tmp_path: Path) -> None:
     target, folder = tmp_path / "result.json", tmp_path / "run"
     arguments = ("--headless", "--json", str(target), "--data", str(folder))
     with running_command("run", "one_charge", *arguments) as process:
-        read_until(process, "anna is ready")
+        read_until(process, "anna books a charge")
         with all_gone(list(processes(folder).values())):
             process.send_signal(signal.SIGTERM)
             _, errors = process.communicate(timeout=END_S)
     assert process.returncode == 143
     assert f"stopped; data and logs: {folder}" in errors
     assert not target.exists()
+    page = (folder / "report.html").read_text()
+    assert "Stopped early, so nothing was checked" in page
+    assert "checks passed" not in page
+    assert '"closes":true' in (folder / "happenings.jsonl").read_text()
 
 
 def test_sigkill_of_the_runner_leaves_no_process_behind(tmp_path: Path) -> None:
