@@ -10,6 +10,7 @@ from tangleway.dashboard.feeds import Feeds, Targets
 from tangleway.dashboard.model import Model, advance, new_model, take as update
 from tangleway.dashboard.observed import Observation, ViewerStalled
 from tangleway.dashboard.recording import Recorder
+from tangleway.dashboard.run_steering import RunSteering
 from tangleway.dashboard.steering import LIVE_DATA, Steering
 from tangleway.runtime import Clock, run_until_first_done
 
@@ -35,7 +36,7 @@ class LiveViewer:
     def __init__(self, targets: Targets, *, clock: Clock, recorder: Recorder | None = None) -> None:
         self.model = new_model(clock.now_us(), sources=targets.places, owner=targets.owner)
         """The current model, updated even while the display is frozen."""
-        self.steering: Steering = LIVE_DATA
+        self.steering: Steering = RunSteering(targets.run[0]) if targets.run else LIVE_DATA
         self._clock = clock
         self._recorder = recorder
         self._frozen: Model | None = None
