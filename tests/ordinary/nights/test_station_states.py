@@ -45,7 +45,7 @@ def test_station_fault_is_shown_after_a_site_restart_until_station_or_staff_clea
         await garage.until(20.01)
         stations = [garage.bays[each].station for each in (1, 2, 3)]
         for each in stations:
-            each.break_down(1)
+            each.break_down(1, "InternalError" if each is stations[1] else "GroundFailure")
         before = await rows(garage)
         await restart(garage)
         after = await rows(garage)

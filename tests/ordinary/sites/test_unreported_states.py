@@ -149,6 +149,23 @@ def test_lenient_station_cannot_end_a_ground_or_overcurrent_fault(code, expected
     play(steps, "ocpp16", habits=("quiet", "lenient"))
 
 
+@pytest.mark.parametrize(
+    ("code", "expected"), [("GroundFailure", "faulted"), ("OtherError", "free")]
+)
+def test_boot_without_a_report_ends_no_ground_fault(code, expected):
+    async def steps(stage):
+        station = stage.bay.station
+        await wait(60)
+        station.break_down(1, code)
+        await wait(30)
+        with patch.object(station, "send_status"):
+            await stage.trouble("reboot", 20)
+            await wait(120)
+        assert await state(stage) == expected
+
+    play(steps, "ocpp16", habits=("quiet", "lenient"))
+
+
 def test_ground_fault_that_only_the_end_of_a_transaction_has_named_is_not_tested():
     async def steps(stage):
         await stage.start_charge()
