@@ -100,6 +100,11 @@ def has_assumed_phases(driver: ChargerDriver) -> bool:
     return bool(getattr(driver, "has_assumed_phases", False))
 
 
+def needs_stated_phases(driver: ChargerDriver) -> bool:
+    """Return whether no car can charge on the three phases that a driver must assume."""
+    return bool(getattr(driver, "needs_stated_phases", False))
+
+
 def shown_power_w(driver: ChargerDriver, power_w: int) -> int:
     """Return a driver's power for people and buyers, without phases that it only assumes. [W]
 

@@ -96,7 +96,7 @@ PHASES_UNMEASURED = AlertKind(
         "An OpenEVSE measures one phase, and cannot tell whether a car uses the others. So a car on"
         " three phases pays for a third of its energy. Limits count all wired phases. Below"
         " 11 kW and without `phases`, they count three, so a single-phase unit gives a third of its"
-        " power."
+        " power. Below 4.14 kW, it is then not sold."
     ),
     steps=(
         "Set `phases` to the wiring. With three, set `cars_use_all_phases = true` if every car"
@@ -107,6 +107,12 @@ PHASES_UNMEASURED = AlertKind(
 PHASES_UNMEASURABLE = PHASES_UNMEASURED.worded(
     "its {rated_kw} kW fit one phase as well as three, and its meter cannot tell, so its power or"
     " its bills may be wrong",
+    PHASES_UNKNOWN.remedy,
+)
+
+PHASES_NEEDED = PHASES_UNMEASURED.worded(
+    "it is not sold, because its power is too low for three phases, and its meter cannot show that"
+    " it has only one",
     PHASES_UNKNOWN.remedy,
 )
 

@@ -386,6 +386,19 @@ def test_openevse_on_three_phases_without_the_key_keeps_a_limit_below_11_kw():
         play(steps, "openevse", plan=outlet("openevse", 3, 32))
 
 
+def test_openevse_without_the_key_is_not_sold_if_its_power_is_too_low_for_three_phases():
+    async def steps(stage):
+        stage.plug_in()
+        await wait(60)
+        person = next(iter(stage._people.values()))
+        await person.scan(f"/at/{stage.site.name}/1")
+        assert person.phone.button("charge for up to") is None
+        assert (stage.power_w, ASKS in await stage.alerts()) == (0, True)
+
+    with with_settings(power_w_max=3_700):
+        play(steps, "openevse", plan=outlet("openevse", 3, 32))
+
+
 def test_assumed_phases_multiply_neither_the_bill_nor_the_shown_power_of_an_openevse():
     async def steps(stage):
         await stage.start_charge()
