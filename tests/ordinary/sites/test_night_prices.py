@@ -41,7 +41,7 @@ def test_page_of_a_purchase_with_a_departure_time_asks_for_the_cable():
     played_rightly(site(waits(1, plugs_in=False), for_s=130, begins_h=16))
 
 
-@pytest.mark.parametrize(("euros", "kwh", "site_a"), [(50, 20, 16)])
+@pytest.mark.parametrize(("euros", "kwh", "site_a"), [(10, 0, 32), (50, 20, 16)])
 def test_sale_starts_when_its_form_has_said_so(euros, kwh, site_a):
     """A small card buys less than a site would plan, and a small site plans an earlier start."""
     plan = site(waits(1, kwh, ready_h=24, euros=euros), for_s=190, site_a=site_a, begins_h=16.7)
