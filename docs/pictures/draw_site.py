@@ -1,19 +1,34 @@
-"""Draws the phone's page of a site at which emulated cars charge."""
+"""Draws the phone's pages of a site at which emulated cars charge and park."""
 
 import asyncio
 import base64
+import json
 import re
 import subprocess
 from pathlib import Path
 
 from docs.pictures.terminal import FOLDER
-from tests.support.processes.browser import browser
+from tests.support.processes.browser import Page, browser
 from tests.support.processes.servers import free_port
 
 CHARGING_S = 70
 """How long the cars charge before the pictures are taken."""
 
-PHONE = {"width": 360, "height": 490}
+PARKING_S = 15
+"""How long the first car takes to enter the car park."""
+
+PHONE = {"width": 360, "height": 620}
+
+GAP_PX = 16
+
+SIDE_BY_SIDE = """
+    document.body.style = 'margin: 0; display: flex; gap: {gap}px';
+    Promise.all({shots}.map((shot) => {{
+        const picture = document.body.appendChild(new Image());
+        picture.src = 'data:image/png;base64,' + shot;
+        return picture.decode();
+    }}));
+"""
 
 MEMBERS = "Anna,04A1B2C4,,\nBen,04A1B2C5,,\n"
 
@@ -33,7 +48,7 @@ def draw(folder: Path) -> None:
     address = f"http://127.0.0.1:{free_port()}"
     options = ["--operator", "Mill Lane Charging", "--grid-limit", "44 kW", "--address", address]
     stations = [word for name in ("CP1", "CP2", "CP3") for word in ("--station", f"{name}:2")]
-    _site("new", site, "--emulated", "--yes", *options, *stations)
+    _site("new", site, "--emulated", "--yes", "--bays", "40", *options, *stations)
     with (site / "members.csv").open("a", encoding="utf-8") as members:
         members.write(MEMBERS)
 
@@ -47,7 +62,8 @@ def draw(folder: Path) -> None:
                 _site("plug", site, outlet)
             _site("tap", site, "2", "04A1B2C4")
             _site("tap", site, "5", "04A1B2C5")
-            asyncio.run(_visit(f"{address}/at/mill/1", card, folder))
+            _site("drive", site, "entry")
+            asyncio.run(_visit(address, card, folder))
         finally:
             running.terminate()
             running.communicate()
@@ -58,13 +74,36 @@ def _site(verb: str, site: Path, *arguments: str) -> None:
 
 
 async def _visit(address: str, card: str, folder: Path) -> None:
-    """Pay for a charge as a visitor does, and draw the page while the car charges."""
+    """Park and charge as visitors do, and draw the outlet's page and those of both sales."""
     async with browser(folder) as page:
-        await page.open(address, **PHONE)
-        await page.run(PAY.format(card=card))
-        for _ in range(CHARGING_S):
-            await asyncio.sleep(1)
-            await page.ask("Browser.getVersion")  # takes the browser's events, which pile up
-        assert await page.run("!!document.querySelector('button.stop')"), "the car does not charge"
-        shot = await page.ask("Page.captureScreenshot")
-    (FOLDER / "phone_page.png").write_bytes(base64.b64decode(shot["data"]))
+        await page.open(f"{address}/at/mill-parking", **PHONE)
+        await _pay(page, card, waits_s=PARKING_S, until="parked")
+        parked = await page.run("location.href")
+        cookies = await page.ask("Network.getCookies")
+        await page.ask("Network.clearBrowserCookies")
+
+        await page.open(f"{address}/at/mill/1", **PHONE)
+        shots = [await _shot(page)]
+        await _pay(page, card, waits_s=CHARGING_S, until="charging")
+        shots.append(await _shot(page))
+        await page.ask("Network.setCookies", **cookies)
+        await page.open(parked, **PHONE)
+        shots.append(await _shot(page))
+
+        width = len(shots) * (PHONE["width"] + GAP_PX) - GAP_PX
+        await page.open("about:blank", width=width, height=PHONE["height"])
+        await page.run(SIDE_BY_SIDE.format(gap=GAP_PX, shots=json.dumps(shots)))
+        (FOLDER / "phone_page.png").write_bytes(base64.b64decode(await _shot(page)))
+
+
+async def _pay(page: Page, card: str, *, waits_s: int, until: str) -> None:
+    await page.run(PAY.format(card=card))
+    for _ in range(waits_s):
+        await asyncio.sleep(1)
+        await page.ask("Browser.getVersion")  # takes the browser's events, which pile up
+    state = await page.run("document.querySelector('main').dataset.state")
+    assert state == until, f"the page shows {state}"
+
+
+async def _shot(page: Page) -> str:
+    return (await page.ask("Page.captureScreenshot"))["data"]
