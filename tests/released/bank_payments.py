@@ -33,7 +33,7 @@ async def go_until(stage, street, visitor):
         return
     street.stripe.is_offline = stage == "not captured"
     await visitor.tap("Stop")
-    await visitor.until("gets the rest back" if street.stripe.is_offline else "Charge again")
+    await visitor.until("The charge has ended" if street.stripe.is_offline else "Charge again")
     await street.until(lambda: street.town.receipts["kiosk"].kept)
 
 
