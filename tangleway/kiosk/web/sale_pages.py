@@ -271,13 +271,19 @@ class SalePages:
             "rate": present_rate(tariff, now_us, words) if tariff else "",
             "rate_at_start": present_rate(tariff, start_us, words) if tariff and start_us else "",
             "obstacle": None if live is None else live.obstacle,
-            "asks_for_car": live is not None and live.needs_takeover_confirmation,
+            "asks_for_car": live is not None and self._asks_for_car(live),
             "entry_refusal": None if live is None else live.entry_refusal,
             "has_charged": live is not None and live.is_charging.is_set(),
             "is_cable_hidden": live is not None and is_cable_hidden(live, now_us),
             "replug_s": REPLUG_S,
             "gap": doubtful_gap(sale, live, cost=cost),
         }
+
+    def _asks_for_car(self, live: LiveSale) -> bool:
+        """Return whether a takeover waits for its visitor. Only the kiosk's own sales count."""
+        if not live.needs_takeover_confirmation:
+            return False
+        return live.obstacle is Reason.USED_CABLE or self._kiosk.sales.ahead_of(live) is not None
 
     def _barrier_values(self, sale: VisitorSale, way_out: ShownPrice | None) -> dict[str, object]:
         """Return the values with which a stay's page asks where the car is."""
