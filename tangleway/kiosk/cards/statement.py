@@ -29,7 +29,7 @@ class StatementKind(StrEnum):
     ON_HOLD = "on hold"
 
 
-class StatementLine(NamedTuple):
+class CardEntry(NamedTuple):
     """One line of an account."""
 
     kind: StatementKind
@@ -49,7 +49,7 @@ def statement_of(
     purchases: Sequence[ListedPurchase],
     *,
     since_us: int,
-) -> list[StatementLine]:
+) -> list[CardEntry]:
     """Return the lines of a card's account.
 
     Args:
@@ -66,17 +66,17 @@ def statement_of(
         StatementKind.REFUNDS: sum(each.refunded - each.refunded_to_others for each in purchases),
         StatementKind.ON_HOLD: -sum(each.amount for each in summary.holds),
     }
-    lines = [*events, *(StatementLine(kind, amount) for kind, amount in sums.items() if amount)]
+    lines = [*events, *(CardEntry(kind, amount) for kind, amount in sums.items() if amount)]
     before = summary.balance - sum(each.amount for each in lines)
-    return [StatementLine(StatementKind.CARRIED_FORWARD, before), *lines] if before else lines
+    return [CardEntry(StatementKind.CARRIED_FORWARD, before), *lines] if before else lines
 
 
-def _events(card: str, cards: Mapping[str, Card]) -> Iterator[StatementLine]:
+def _events(card: str, cards: Mapping[str, Card]) -> Iterator[CardEntry]:
     for transfer in cards[card].transfers:
-        yield StatementLine(StatementKind.SHARED, transfer.amount, transfer.at_us)
+        yield CardEntry(StatementKind.SHARED, transfer.amount, transfer.at_us)
     for each in cards[card].changes:
         number = number_of(each.other or card)
         if each.kind is not ChangeKind.JOINED or each.other not in cards:
-            yield StatementLine(StatementKind(each.kind), each.amount, each.at_us, number)
+            yield CardEntry(StatementKind(each.kind), each.amount, each.at_us, number)
         elif cards[each.other].joined_to == card and each.amount >= 0:
-            yield StatementLine(StatementKind.MERGED, 0, each.at_us, number, merged=each.amount)
+            yield CardEntry(StatementKind.MERGED, 0, each.at_us, number, merged=each.amount)
