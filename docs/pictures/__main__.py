@@ -16,6 +16,7 @@ from docs.pictures import (
     draw_demo,
     draw_site,
     draw_site_day,
+    draw_talk,
 )
 
 PARTS = {
@@ -26,6 +27,7 @@ PARTS = {
     "parking": draw_car_park,
     "charts": draw_charts,
     "comparison": draw_comparison,
+    "talk": draw_talk,
 }
 
 for name in sys.argv[1:] or PARTS:

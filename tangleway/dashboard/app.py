@@ -5,6 +5,8 @@ screens take no processor time.
 """
 
 import contextlib
+import math
+import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
@@ -14,6 +16,7 @@ from rich.text import Text
 from textual.app import ComposeResult, SystemCommand
 from textual.binding import Binding, BindingType
 from textual.css.query import NoMatches
+from textual.events import Key
 from textual.screen import Screen
 from textual.widgets import ContentSwitcher
 
@@ -27,6 +30,7 @@ from tangleway.dashboard.drawing.spans import PageLink
 from tangleway.dashboard.model.amounts import hide_tokens
 from tangleway.dashboard.screens.agents import AgentsPane
 from tangleway.dashboard.screens.alerts import AlertsPane
+from tangleway.dashboard.screens.charts import ChartsPane
 from tangleway.dashboard.screens.find import FindLine
 from tangleway.dashboard.screens.frame import GATE_SCREENS, Frame
 from tangleway.dashboard.screens.help import HelpScreen, help_lines
@@ -39,12 +43,13 @@ from tangleway.dashboard.screens.palette import SteadyPalette, Things
 from tangleway.dashboard.screens.pane import Pane
 from tangleway.dashboard.screens.sessions import SessionsPane
 from tangleway.dashboard.screens.tangle import TanglePane
+from tangleway.dashboard.steering_app import CHANGE_KEYS, SteeringApp
 from tangleway.dashboard.themes import THEMES
-from tangleway.dashboard.view_app import ViewApp
 from tangleway.dashboard.viewer import Viewer
 from tangleway.dashboard.widgets.alert_list import AlertList
 from tangleway.dashboard.widgets.key_line import KeyLine
 from tangleway.dashboard.widgets.live_table import LiveTable
+from tangleway.dashboard.widgets.timeline_bar import TimelineBar
 
 if TYPE_CHECKING:
     from tangleway.dashboard.gate_link import GateLink
@@ -69,7 +74,7 @@ PANES: tuple[type[Pane], ...] = (
 """The screens that every dashboard has."""
 
 SCREENS = (*(pane.NAME for pane in PANES), OUTLETS, ALERTS, *GATE_SCREENS)
-"""The names of all screens, in the order of their keys, which are the same in every view."""
+"""The names of the screens, in the order of their keys. The charts share that of the outlets."""
 
 SCREENS_WITH_ALERTS = frozenset({OverviewPane.NAME, LogPane.NAME, OUTLETS, ALERTS, *GATE_SCREENS})
 """The screens of a site that list the alerts themselves."""
@@ -86,12 +91,15 @@ lines."""
 EXPORTS = "exports"
 CRASH_LOG = "dashboard-crash.log"
 
+UNKNOWN_KEY_S = 2.0
+"""How long the notice about a key without a function stays; pasted text gets only one. [s]"""
+
 UPDATES_PER_S = 2.0
 """How often the visible parts are updated. More would take time without showing more, because
 agents publish once a second. [1/s]"""
 
 
-class DashboardApp(ViewApp):
+class DashboardApp(SteeringApp):
     """The frame around the screens.
 
     Args:
@@ -115,7 +123,7 @@ class DashboardApp(ViewApp):
 
     TITLE = "tangleway"
     CSS_PATH = "dashboard.tcss"
-    COMMANDS = ViewApp.COMMANDS | {Things}
+    COMMANDS = SteeringApp.COMMANDS | {Things}
     AUTO_FOCUS = None
     HORIZONTAL_BREAKPOINTS = WIDTHS
     VERTICAL_BREAKPOINTS = HEIGHTS
@@ -171,7 +179,9 @@ class DashboardApp(ViewApp):
         missing = set(GATE_SCREENS).difference(each.screen for each in gates)
         if site is None:
             missing.add(OUTLETS)
-        self._tabs = [name for name in SCREENS if name not in missing]
+        self._tabs = [name for name in (*SCREENS, ChartsPane.NAME) if name not in missing]
+        self.has_staff_keys = bool(gates) or site is not None
+        self._unknown_key_s = -math.inf
         self._has_only_gates = bool(gates) and site is None and not on_call
         self._only_site = site if site and site.name and not on_call else None
         home = ALERTS if self.is_on_call else OUTLETS if site else OverviewPane.NAME
@@ -214,8 +224,10 @@ class DashboardApp(ViewApp):
 
                 pane_type = ParkingPane if link.is_car_park else TollPane
                 yield pane_type(self, link, self._past)
+            yield ChartsPane(self)
         yield FindLine(self)
-        yield KeyLine(self._listed_keys)
+        yield TimelineBar()
+        yield KeyLine(self._listed_keys, lambda: self.spare_keys)
 
     def _new_overview(self) -> Pane:
         """Return the first screen that fits what is watched."""
@@ -232,6 +244,7 @@ class DashboardApp(ViewApp):
     def on_mount(self) -> None:
         """Start the updates."""
         self.theme = self._wanted_theme
+        self.set_class(self.signs.is_ascii, "-ascii")
         hide_tokens(not self.viewer.shown.knows_currency)
         self.set_interval(1 / UPDATES_PER_S, self.update_content)
         self.action_go(self._first_screen)
@@ -265,6 +278,7 @@ class DashboardApp(ViewApp):
             hide_tokens(not self.viewer.shown.knows_currency)
             # Some parts are already gone when the terminal closes.
             with contextlib.suppress(NoMatches):
+                self._show_notices()
                 self._update_frame()
                 if not self.viewer.is_paused:
                     self.pane.update_content()
@@ -323,9 +337,12 @@ class DashboardApp(ViewApp):
         return screen_key(SCREENS.index(name))
 
     def action_go_to_tab(self, index: int) -> None:
-        """Show the screen with a key's number, if there is one."""
-        if SCREENS[index] in self._tabs:
-            self.action_go(SCREENS[index])
+        """Show the screen with a key's number. In a town, outlets and charts take turns."""
+        name = SCREENS[index]
+        is_town_at_outlets = self.is_on_call and self.pane.NAME == OUTLETS
+        if name == OUTLETS and (self._site is None or is_town_at_outlets):
+            name = ChartsPane.NAME
+        self.action_go(name)
 
     def action_go_to_gate(self) -> None:
         """Show the screen of the car park or the toll gate; with both, the other one."""
@@ -333,6 +350,17 @@ class DashboardApp(ViewApp):
         others = [name for name in names if name != self.pane.NAME]
         if others:
             self.action_go(others[0])
+        elif not names:
+            self.notify("0 shows your own car park or toll gate: open the dashboard on its folder")
+
+    def on_key(self, event: Key) -> None:
+        """Say that a key has no function here."""
+        is_unknown = event.is_printable and event.key not in self.active_bindings
+        is_due = time.monotonic() - self._unknown_key_s >= UNKNOWN_KEY_S
+        if is_unknown and is_due and len(self.screen_stack) == 1:
+            self._unknown_key_s = time.monotonic()
+            text = self.signs.plain(f"{event.character} does nothing here: ? lists the keys")
+            self.notify(text, timeout=UNKNOWN_KEY_S, markup=False)
 
     def action_open(self) -> None:
         """Open the page of the selected item."""
@@ -350,6 +378,7 @@ class DashboardApp(ViewApp):
 
     def update_view(self) -> None:
         """Update the visible parts, even while the display is frozen."""
+        self._show_notices()
         self.pane.update_content()
         self._update_frame()
 
@@ -421,6 +450,8 @@ class DashboardApp(ViewApp):
             has_site=self._site is not None,
             has_sales=self._past is not None,
             has_gates=bool(self._gates),
+            has_time=self.playback is not None,
+            has_changes=self.can_change,
             replaced=self.OWN_HELP,
         )
         self.push_screen(HelpScreen(lines))
@@ -438,6 +469,17 @@ class DashboardApp(ViewApp):
             if self.is_running:
                 self.update_view()
 
+    def _show_notices(self) -> None:
+        """Show what a watched town or a recording tells, and follow the sale that it has found."""
+        notices = self.playback.notices if self.playback else []
+        while notices:
+            text, dialogue = notices.pop(0)
+            if dialogue:
+                self.clear_notifications()
+                for overview in self.screen_stack[0].query(OverviewPane):
+                    overview.picked = dialogue
+            self.notify(self.signs.plain(text), markup=False)
+
     def _listed_keys(self) -> dict[str, str]:
         with contextlib.suppress(NoMatches):  # The screens are still being added, or are gone.
             is_at_site = self.is_about_one_site and isinstance(self.focused, LiveTable | Pane)
@@ -448,6 +490,8 @@ class DashboardApp(ViewApp):
     def _update_frame(self) -> None:
         """Update the lines above and below the screens."""
         self.screen_stack[0].query_one(Frame).update_content()
+        timeline = self.playback.timeline if self.playback else None
+        self.screen_stack[0].query_one(TimelineBar).update_content(timeline, self.signs)
         self.screen_stack[0].query_one(KeyLine).update_content()
 
     def _fatal_error(self) -> None:
@@ -482,6 +526,14 @@ def _palette_commands(dashboard: DashboardApp, names: Sequence[str]) -> Iterator
     for name in names:
         yield SystemCommand(f"Go to {name}", f"screen {name}", partial(dashboard.action_go, name))
     yield SystemCommand("Pause or continue", "freeze the screen", dashboard.action_pause)
+    if dashboard.playback is not None:
+        yield SystemCommand("Time of day", "go to any time", dashboard.action_ask_time)
+        yield SystemCommand("Next sale", "go to its agreement", dashboard.action_next_sale)
+        yield SystemCommand("Next event", "go to a fault or change", dashboard.action_next_mark)
+    if dashboard.can_change:
+        for form, name in CHANGE_KEYS.values():
+            yield SystemCommand(name, "change the town", partial(dashboard.action_change, form))
+        yield SystemCommand("Save", "the scenario with its changes", dashboard.action_save)
     yield SystemCommand("Time range of charts", "1, 5 or 15 minutes", dashboard.action_window)
     yield SystemCommand(
         "Export", "the table on the screen, as a workbook, CSV and JSON", dashboard.action_export

@@ -3,9 +3,11 @@
 import asyncio
 
 from ledger_core.units import US_PER_S
-from tangleway.dashboard.model import Model, advance, take
-from tangleway.dashboard.observed import Observation
+from tangleway.dashboard.model import Level, Model
+from tangleway.dashboard.model.figures import DayClock, TimeMark
+from tangleway.dashboard.playback import Notice, Timeline, mark_notice, sale_notice
 from tangleway.dashboard.recording import Recording
+from tangleway.dashboard.recording_cursor import RecordingCursor
 from tangleway.dashboard.steering import RECORDED
 from tangleway.runtime import Clock, physics_s
 
@@ -14,7 +16,7 @@ SPEEDS = (0.25, 0.5, 1.0, 2.0, 4.0, 10.0, 30.0, 60.0)
 
 
 class ReplayViewer:
-    """Plays a recording.
+    """Plays a recording. It is a `Viewer` and a `Playback`.
 
     Args:
         recording: The recording, played from its beginning.
@@ -26,18 +28,22 @@ class ReplayViewer:
     def __init__(self, recording: Recording, *, clock: Clock) -> None:
         self._recording = recording
         self._clock = clock
-        self._ticked_s = physics_s(clock)
-        self._at_us = recording.began_us
         self._speed_index = SPEEDS.index(1.0)
         self._paused = False
-        self._acknowledged: set[str] = set()
-        self._next: Observation | None = None
-        self._load_state(recording.began_us)
+        self.is_held = False
+        self.notices: list[Notice] = []
+
+        self._cursor = RecordingCursor(recording, at_us=recording.ended_us)
+        last = self._cursor.model
+        self._day_clock = DayClock.of(last.run, now_us=last.now_us)
+        self._marks = _marks_of(last)
+        self._cursor.move_to(recording.began_us)
+        self._ticked_s = physics_s(clock)
 
     @property
     def shown(self) -> Model:
         """The model to show."""
-        return self._shown
+        return self._cursor.model
 
     @property
     def is_paused(self) -> bool:
@@ -46,19 +52,40 @@ class ReplayViewer:
 
     @property
     def playback_state(self) -> str:
-        """The speed and position of the playback."""
+        """The speed of the playback, and its position unless a scenario's clock shows that."""
+        at_us = self._cursor.at_us
         began_us = self._recording.began_us
         ended_us = self._recording.ended_us
-        place = f"{_clock_text(self._at_us - began_us)}/{_clock_text(ended_us - began_us)}"
+        place = f"{_clock_text(at_us - began_us)}/{_clock_text(ended_us - began_us)}"
         pace = "PAUSED" if self._paused else f"x{SPEEDS[self._speed_index]:g}"
-        return f"REPLAY {'END' if self._at_us >= ended_us else pace} {place}"
+        state = f"REPLAY {'END' if at_us >= ended_us else pace}"
+        return state if self.shown.run.has_clock else f"{state} {place}"
+
+    @property
+    def timeline(self) -> Timeline:
+        """See `Playback`."""
+        clock = self._day_clock
+        end_s = clock.time_s(self._recording.ended_us)
+        return Timeline(
+            clock=clock,
+            begin_s=clock.time_s(self._recording.began_us),
+            end_s=end_s,
+            known_s=end_s,
+            now_s=clock.time_s(self._cursor.at_us),
+            marks=self._marks,
+        )
+
+    @property
+    def speed(self) -> float:
+        """See `Playback`."""
+        return SPEEDS[self._speed_index] * self._day_clock.speed
 
     def tick(self) -> None:
         """Advance the playback to the current time."""
         now_s = physics_s(self._clock)
         past_s, self._ticked_s = now_s - self._ticked_s, now_s
-        if not self._paused:
-            self._show_time(self._at_us + round(past_s * SPEEDS[self._speed_index] * US_PER_S))
+        if not (self._paused or self.is_held):
+            self._move_by(past_s * SPEEDS[self._speed_index])
 
     def toggle_pause(self) -> None:
         """Pause the playback, or continue it."""
@@ -71,9 +98,7 @@ class ReplayViewer:
         Args:
             name: The alert's id; None for all alerts.
         """
-        alerts = self._shown.alerts
-        self._acknowledged.update(alert.id for alert in alerts.open if name in {None, alert.id})
-        return alerts.acknowledge(name)
+        return self._cursor.acknowledge(name)
 
     def seek(self, seconds: float) -> bool:
         """Skip forwards or backwards, up to the end or beginning.
@@ -82,10 +107,35 @@ class ReplayViewer:
             seconds: The distance; infinite for the end. [s]
         """
         self.tick()
-        length_us = self._recording.ended_us - self._recording.began_us
-        length_s = length_us / US_PER_S
-        self._show_time(self._at_us + round(max(-length_s, min(length_s, seconds)) * US_PER_S))
+        length_s = (self._recording.ended_us - self._recording.began_us) / US_PER_S
+        self._move_by(max(-length_s, min(length_s, seconds)))
         return True
+
+    def go_to(self, time_s: float) -> None:
+        """See `Playback`."""
+        timeline = self.timeline
+        self._pause_at(self._day_clock.at_us(time_s))
+        if time_s <= timeline.begin_s - 1:
+            self._tell(f"the recording begins at {timeline.clock.text(timeline.begin_s)}")
+        elif time_s >= timeline.end_s + 1:
+            self._tell(f"the recording ends at {timeline.clock.text(timeline.end_s)}")
+
+    def go_to_sale(self) -> None:
+        """See `Playback`."""
+        if (sale := self._cursor.next_sale()) is None:
+            self._tell("the recording has no further sale")
+        else:
+            self._pause_at(sale.at_us)
+            self.notices.append(sale_notice(sale, self.shown, self._day_clock))
+
+    def go_to_mark(self) -> None:
+        """See `Playback`."""
+        mark = next((each for each in self._marks if each.at_us > self._cursor.at_us), None)
+        if mark is None:
+            self._tell("the recording has no further fault or change")
+        else:
+            self._pause_at(mark.at_us)
+            self.notices.append(mark_notice(mark, self._day_clock))
 
     def hurry(self, steps: int) -> bool:
         """Change the replay speed.
@@ -107,28 +157,23 @@ class ReplayViewer:
         """Wait until cancelled: a recording has no feeds."""
         await asyncio.Event().wait()
 
-    def _show_time(self, at_us: int) -> None:
-        """Show the state at a given time.
+    def _move_by(self, seconds: float) -> None:
+        self._cursor.move_to(self._cursor.at_us + round(seconds * US_PER_S))
 
-        Stored states make this faster: replaying can start from the latest one before this time.
-        """
-        at_us = max(self._recording.began_us, min(self._recording.ended_us, at_us))
-        piece = self._recording.piece_of(at_us)
-        if at_us < self._at_us or piece > self._piece:
-            self._load_state(at_us)
-        self._at_us = at_us
-        while self._next is not None and self._next.at_us <= at_us:
-            take(self._shown, self._next)
-            self._next = next(self._coming, None)
-        advance(self._shown, at_us)
+    def _pause_at(self, at_us: int) -> None:
+        self._paused = True
+        self._cursor.move_to(at_us)
 
-    def _load_state(self, at_us: int) -> None:
-        """Load the last stored state before a given time, and prepare the observations after it."""
-        self._piece, self._shown = self._recording.open_piece(at_us)
-        for name in self._acknowledged:
-            self._shown.alerts.acknowledge(name)
-        self._coming = self._recording.observations(self._piece)
-        self._next = next(self._coming, None)
+    def _tell(self, text: str) -> None:
+        self.notices.append(Notice(text))
+
+
+def _marks_of(last: Model) -> list[TimeMark]:
+    """Return a recording's changes and faults. Those up to 0.13.0 only have the errors in a log."""
+    marks = last.figures.marks
+    first_us = marks[0].at_us if marks else last.now_us
+    errors = (it for it in last.log.lines if it.level is Level.ERROR and it.at_us < first_us)
+    return [*(TimeMark(it.at_us, "fault", it.who, f"{it.who} {it.text}") for it in errors), *marks]
 
 
 def _clock_text(us: int) -> str:

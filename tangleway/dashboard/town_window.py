@@ -1,73 +1,99 @@
 """The dashboard on a town in virtual time: `tangleway simulate --watch`, and `town.show()`."""
 
+import gc
 import os
 import signal
-from collections.abc import Callable
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import ClassVar
 
 from textual.binding import Binding, BindingType
+from textual.events import Event, Key, MouseDown
 
 from ledger_core import currency_in_use, using_currency
 from tangleway.dashboard.terminal import SIGNALLED, DashboardApp, prepare_state_folder, show
-from tangleway.dashboard.town_viewer import SteppedTown, TownViewer
-from tangleway.runtime import SystemClock
+from tangleway.dashboard.themes import DARK
+from tangleway.dashboard.town_viewer import TownViewer
 
 INTERRUPTED = SIGNALLED + signal.SIGINT
 """The window's exit code after Ctrl+C."""
 
+NEVER = 2**30
+"""A threshold that the garbage collector does not reach."""
+
 
 class TownApp(DashboardApp):
-    """The dashboard of a town whose time the user controls.
-
-    Args:
-        state: The folder for exports and crash reports; None writes none.
-    """
+    """The dashboard of a town whose time the user controls; `DashboardApp` has the arguments."""
 
     CSS_PATH = "dashboard.tcss"
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("full_stop", "seek(1)", "Step", show=False),
-        # The line of keys keeps the order of inherited ones, so this one names the step.
-        Binding("right_square_bracket", "seek(1)", "Step", key_display="."),
-        Binding("left_parenthesis", "hurry(-1)", "Slower", key_display="("),
-        Binding("right_parenthesis", "hurry(1)", "Faster", key_display=")"),
-        Binding("question_mark", "help", "Help"),
         Binding("q", "quit", "Leave"),
         Binding("ctrl+c", "interrupt", "Stop", show=False, priority=True),
     ]
 
     OWN_HELP: ClassVar[dict[str, str]] = {
-        "Time": "Space pauses the town   . steps 1 min   ( ) slower, faster",
-        "Replay": "",
-        "Run": "n next purchase  } 10 min on  Ctrl+End to the end  t chart range",
+        "Run": "n follows another purchase   Ctrl+End runs to the end",
         "Leave": "q: the simulation continues without the dashboard   Ctrl+C stops",
     }
 
-    def __init__(self, viewer: TownViewer, *, state: Path | None = None) -> None:
-        super().__init__(viewer, state=state)
+    def __init__(
+        self,
+        viewer: TownViewer,
+        *,
+        state: Path | None = None,
+        ascii: bool = False,  # noqa: A002 (that is its name)
+        theme: str = DARK.name,
+    ) -> None:
+        super().__init__(viewer, state=state, ascii=ascii, theme=theme)
+        self._town_viewer = viewer
         viewer.on_arrival = self._show_new_data
+
+    @property
+    def can_replay(self) -> bool:
+        """True, because the town is recorded."""
+        return True
+
+    async def on_event(self, event: Event) -> None:
+        """Answer the user before the town computes again."""
+        if isinstance(event, Key | MouseDown):
+            self._town_viewer.give_way()
+        await super().on_event(event)
 
     def action_interrupt(self) -> None:
         """Close the dashboard, and stop the program that has opened it."""
         self.exit(INTERRUPTED)
 
 
-def show_town(
-    town: SteppedTown, *, finish: Callable[[], object], speed: float, is_playing: bool
-) -> None:
-    """Run the dashboard on a town until the user leaves it; see `TownViewer` for the arguments.
+def show_town(viewer: TownViewer, *, ascii: bool, theme: str) -> None:  # noqa: A002
+    """Run the dashboard on a town until the user leaves it.
 
     Raises:
+        ThemeError: There is no such theme.
         KeyboardInterrupt: The user has pressed Ctrl+C.
         SystemExit: A signal has ended the dashboard, or it has crashed.
     """
-    with using_currency(currency_in_use()):  # The dashboard switches to the town's.
-        viewer = TownViewer(
-            town, clock=SystemClock(), finish=finish, speed=speed, is_playing=is_playing
-        )
-        code = show(TownApp(viewer, state=prepare_state_folder(os.environ)))
+    with (
+        using_currency(currency_in_use()),  # The dashboard switches to the town's.
+        warnings.catch_warnings(action="ignore", category=UserWarning),  # It shows them itself.
+        no_full_collections(),
+    ):
+        state = prepare_state_folder(os.environ)
+        code = show(TownApp(viewer, state=state, ascii=ascii, theme=theme))
     if code == INTERRUPTED:
         raise KeyboardInterrupt
     if code:
         raise SystemExit(code)
+
+
+@contextmanager
+def no_full_collections() -> Iterator[None]:
+    """Keep the garbage collector from walking a whole town, for which a key would wait a second."""
+    young, middle, old = gc.get_threshold()
+    gc.set_threshold(young, middle, NEVER)
+    try:
+        yield
+    finally:
+        gc.set_threshold(young, middle, old)

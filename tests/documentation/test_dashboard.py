@@ -12,7 +12,14 @@ from tangleway.dashboard.screens.alerts import AlertsPane
 from tangleway.dashboard.screens.booked_sessions import BookedSessionsPane
 from tangleway.dashboard.screens.gate_keys import GateKeysPane
 from tangleway.dashboard.screens.gates import GatePane
-from tangleway.dashboard.screens.help import GATE_KEYS, KEYS, SALES_KEYS, SITE_KEYS
+from tangleway.dashboard.screens.help import (
+    CHANGE_LINE,
+    GATE_KEYS,
+    KEYS,
+    SALES_KEYS,
+    SITE_KEYS,
+    TIME_KEYS,
+)
 from tangleway.dashboard.screens.map import MapPane
 from tangleway.dashboard.screens.outlets import OutletsPane
 from tangleway.dashboard.screens.overview import OverviewPane
@@ -21,6 +28,7 @@ from tangleway.dashboard.screens.sale_page import SalePagePane
 from tangleway.dashboard.screens.sessions import SessionsPane
 from tangleway.dashboard.screens.site_keys import SitePane
 from tangleway.dashboard.screens.tangle import TanglePane
+from tangleway.dashboard.steering_app import SteeringApp
 from tangleway.dashboard.view_app import ViewApp
 from tangleway.dashboard.widgets.alert_list import AlertList
 from tangleway.dashboard.widgets.city_map import CityMap
@@ -28,7 +36,7 @@ from tangleway.dashboard.widgets.linked_text import LinkedText
 from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.tangle_view import TangleView
 
-ALL_KEYS = (*KEYS, *SITE_KEYS.values(), *GATE_KEYS, SALES_KEYS)
+ALL_KEYS = (*KEYS, *SITE_KEYS.values(), *GATE_KEYS, SALES_KEYS, *TIME_KEYS.items(), CHANGE_LINE)
 
 WITH_KEYS = (
     AlertsPane,
@@ -42,6 +50,7 @@ WITH_KEYS = (
     SessionsPane,
     SitePane,
     DashboardApp,
+    SteeringApp,
     ViewApp,
     RunWindowApp,
     MapPane,
@@ -83,7 +92,10 @@ def keys_of(screen: type) -> set[str]:
 @pytest.mark.parametrize("screen", WITH_KEYS, ids=lambda screen: screen.__name__)
 def test_help_page_explains_every_key_binding(screen: type) -> None:
     """`?` is shown at the bottom of every screen."""
-    explained = {word.rstrip(",:") for _, text in ALL_KEYS for word in text.split()} | {":", "?"}
+    explained = {word.rstrip(",:") or word for _, text in ALL_KEYS for word in text.split()} | {
+        ":",
+        "?",
+    }
     assert keys_of(screen)
     assert keys_of(screen) <= explained
 

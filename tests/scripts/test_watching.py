@@ -10,8 +10,7 @@ from ledger_core import InputError
 from tangleway.dashboard import town_window
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.replaying import ReplayViewer
-from tangleway.dashboard.screens.help import HelpScreen
-from tangleway.dashboard.steering import Ability
+from tangleway.dashboard.screens.help import CHANGE_LINE, TIME_KEYS, HelpScreen
 from tangleway.dashboard.town_viewer import TownViewer
 from tangleway.dashboard.town_window import INTERRUPTED, TownApp
 from tangleway.runtime import SystemClock
@@ -41,25 +40,6 @@ async def shows(app, text):
     await until(lambda: text in picture(app))
 
 
-@pytest.mark.heavy
-async def test_steps_move_the_town_by_exact_minutes_and_never_backwards(town):
-    app = app_of(town)
-    async with app.run_test(size=(80, 24)) as pilot:
-        await shows(app, "08:00   PAUSED")
-        assert ". Step" in picture(app)
-
-        await pilot.press(".", ".", "}")
-        await shows(app, "08:12   PAUSED")
-        assert town.time_s == 12 * 60
-
-        await pilot.press("[", "3")
-        await shows(app, "08:12  ledger")
-        assert town.time_s == 12 * 60
-        assert [each.message for each in app._notifications] == [
-            app.viewer.steering.refusal(Ability.SEEK)
-        ]
-
-
 def test_clock_of_an_idle_town_is_the_towns_own():
     with tw.start(SCENARIO | {"lasts_s": "12 h"}) as town:
         town.run_until("15:00")
@@ -69,25 +49,6 @@ def test_clock_of_an_idle_town_is_the_towns_own():
             clocks.append(town.dashboard_model().run.clock)
 
     assert clocks == ["15:01", "15:02", "15:03", "15:04", "15:05"]
-
-
-@pytest.mark.heavy
-async def test_space_stops_the_town_itself_and_keys_choose_the_speed(town):
-    app = app_of(town, speed=7.0)
-    async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("space")
-        await until(lambda: town.time_s > 0)
-        await pilot.press(")")
-        await shows(app, "x15")
-        await pilot.press("(")
-        await shows(app, "x7")
-
-        await pilot.press("space")
-        paused_s = town.time_s
-        await pilot.press("2", "6", "1", ".")
-        await until(lambda: town.time_s >= paused_s + 59)
-
-        assert town.time_s == pytest.approx(paused_s + 60)
 
 
 @pytest.mark.heavy
@@ -112,6 +73,7 @@ async def test_help_names_the_towns_keys_and_both_ways_to_leave(town, key, code)
         text = picture(app)
         assert all(line in text for line in TownApp.OWN_HELP.values())
         assert "freezes" not in text
+        assert all(line in text for line in (*TIME_KEYS.values(), CHANGE_LINE[1], "Esc closes"))
 
         await pilot.press("escape", key)
 
@@ -173,6 +135,9 @@ def test_script_continues_where_its_user_has_left_the_dashboard(town, keys):
     town.show()
 
     assert town.time_s == 11 * 60
+    keys[:] = [",", ",", "q"]  # Looking at the past does not rewind the town.
+    town.show(ascii=True, theme="tangleway-light")
+    assert town.time_s == 11 * 60
     keys[:] = ["ctrl+c"]
     with pytest.raises(KeyboardInterrupt):
         town.show()
@@ -216,6 +181,7 @@ def test_recorded_or_watched_command_has_the_plain_result(tmp_path, keys):
         (["--record", "day.rec", "--seeds", "1..2"], "--record needs a single seed"),
         (["--watch", "--seeds", "1..2"], "--watch needs a single seed"),
         (["--speed", "5"], "add --watch"),
+        (["--ascii"], "--ascii only applies"),
         (["--watch", "--speed", "0"], "--speed must be a number above 0"),
         (["--watch"], "needs a terminal: use --record FILE"),
         (["--record", "missing/day.rec"], "cannot be written"),

@@ -34,8 +34,14 @@ class Frame(Vertical):
     def __init__(self, dashboard: Dashboard, names: Sequence[str], *, missing: set[str]) -> None:
         super().__init__(id="frame")
         self._dashboard = dashboard
-        self._names = names
+        self._all_names = names
         self._missing = missing
+
+    @property
+    def _names(self) -> list[str]:
+        """The screens in the order of their keys; the charts share theirs with the outlets."""
+        has_charts = "outlets" in self._missing or self._dashboard.pane.tab == "charts"
+        return ["charts" if it == "outlets" and has_charts else it for it in self._all_names]
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
@@ -98,11 +104,13 @@ class Frame(Vertical):
             hidden.add("map")
         if not (dashboard.is_about_one_site or dashboard.is_on_call or model.shown_alerts()):
             hidden.add("alerts")
+        if dashboard.is_about_one_site:
+            hidden.add("charts")
         has_gates = not self._missing.issuperset(GATE_SCREENS)
         return tabs(
             self._names,
             dashboard.pane.tab,
             columns=dashboard.size.width,
             hidden=hidden,
-            optional=("map", "tangle", "agents", "ledger") if has_gates else (),
+            optional=("charts", "map", "tangle", "agents", "ledger") if has_gates else (),
         )

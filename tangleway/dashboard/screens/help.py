@@ -24,7 +24,7 @@ KEYS = (
     ("Sessions", "v shows or hides quotes   Enter opens the whole diagram"),
     ("Time", "Space freezes the screen   t charts of 1, 5 or 15 minutes"),
     ("Replay", "r again  [ ] 1 s  { } 10 s  ( ) slower, faster  Ctrl+End end"),
-    ("Data", "y copy the id or name   e write the table as XLSX, CSV and JSON"),
+    ("Data", "8 the town's charts   y copy the id   e export XLSX, CSV, JSON"),
     ("Alerts", "9 list  Enter its place  a clear an alarm  d forget a seller"),
     ("Palette", ": or Ctrl+P: all of this by name, and other colours"),
     ("Leave", "q, Ctrl+C: the run continues (beside a run Ctrl+C stops it)"),
@@ -45,13 +45,23 @@ GATE_KEYS = (
 )
 """The lines of a dashboard that can command a car park or a toll gate."""
 
+TIME_KEYS = {
+    "Time": "Space pause   . , a minute on, back   ( ) speed   [ ] { } skip",
+    "Replay": "g go to a time   N next sale   F next fault or change   r again",
+}
+"""The lines of a watched town or a recording, instead of some of those."""
+
+CHANGE_LINE = ("Change", "p price  w limit  c close, open  X fail  + add cars  s save")
+"""The line of a town that keys can change."""
+
 SALES_KEYS = ("Sessions", "arrows browse  d day  w week  m month  t today  b refund v quotes")
 """The line of a dashboard that reads its owner's journals."""
 
 TABLE_SUBJECTS = ("Move", "Sort", "Find", "Pages")
 
 OWN_SUBJECTS = {
-    "overview": ("Run", "Replay", "Time"),
+    "overview": ("Run", "Replay", "Time", "Change"),
+    "charts": ("Replay", "Time", "Change", "Move"),
     "sessions": ("Sessions", "Find"),
     "tangle": ("Tangle",),
     "map": ("Map",),
@@ -97,6 +107,8 @@ def help_lines(
     has_site: bool = False,
     has_sales: bool = False,
     has_gates: bool = False,
+    has_time: bool = False,
+    has_changes: bool = False,
     replaced: Mapping[str, str] | None = None,
 ) -> list[Line]:
     """Return the lines of the page, beginning with the keys of one screen.
@@ -106,6 +118,8 @@ def help_lines(
     """
     keys = dict(SITE_KEYS.get(each[0], each) if has_site else each for each in KEYS)
     keys |= [SALES_KEYS] if has_sales else []
+    keys |= TIME_KEYS if has_time and not has_site else {}
+    keys |= [CHANGE_LINE] if has_changes else []
     keys = {name: text for name, text in {**keys, **(replaced or {})}.items() if text}
     subjects = OWN_SUBJECTS.get(screen, TABLE_SUBJECTS)
     if has_gates:  # The page has no room for another line.
@@ -127,8 +141,9 @@ def help_lines(
     shown = [state for state in SOURCES if state is not SourceState.REPLAY]
     states = [(str(state), SOURCES[state]) for state in shown]
     lines.append(_sign_line("Sources", states, signs))
-    explanation = "STALE: silent for 2.5 s   LOST: 6 s   quiet: no events"
-    lines.append((Span(f"         {explanation}", Tone.DIM),))
+    if not has_changes:  # Their line needs the room.
+        explanation = "STALE: silent for 2.5 s   LOST: 6 s   quiet: no events"
+        lines.append((Span(f"         {explanation}", Tone.DIM),))
     return lines
 
 

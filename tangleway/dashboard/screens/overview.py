@@ -34,7 +34,7 @@ class OverviewPane(Pane, can_focus=True):
     NAME = "overview"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("n", "next_purchase", "Next purchase", show=False),
-        Binding("2", "second_screen", "Screens", key_display="2-7"),
+        Binding("2", "second_screen", "Screens", key_display="2-8"),
         Binding("right_parenthesis", "faster", "Speed", key_display="( )"),
         # These work as everywhere, but leave their space in the line of keys to the others.
         Binding("enter", "app.open", "Open", show=False),
@@ -43,7 +43,7 @@ class OverviewPane(Pane, can_focus=True):
 
     def __init__(self, dashboard: Dashboard) -> None:
         super().__init__(dashboard)
-        self._picked = ""
+        self.picked = ""
         """The dialogue that the user has chosen to follow."""
         self._map = CityMap(self, id="small-city")
         self._map.can_focus = False
@@ -73,7 +73,7 @@ class OverviewPane(Pane, can_focus=True):
     def purchase(self) -> ShownSession | None:
         """The purchase that is followed through all frames."""
         choice = [] if self.model.run.ended_us else followable(self.model)
-        return min(choice, key=lambda each: each.dialogue != self._picked, default=None)
+        return min(choice, key=lambda each: each.dialogue != self.picked, default=None)
 
     @property
     def subject(self) -> str:
@@ -118,8 +118,10 @@ class OverviewPane(Pane, can_focus=True):
         """Follow another purchase."""
         if subject := self.subject:
             names = [each.dialogue for each in followable(self.model)]
-            self._picked = names[(names.index(subject) + 1) % len(names)]
+            self.picked = names[(names.index(subject) + 1) % len(names)]
             self.update_content()
+        else:
+            self.notify("there is no purchase right now")
 
     async def action_second_screen(self) -> None:
         """Open the next screen, whose tabs name all others."""

@@ -21,11 +21,15 @@ class KeyLine(Painted):
 
     Args:
         listed: Returns the visible screen's own choice of keys, if it has one.
+        spare: Returns further keys by importance, which are shown if there is room.
     """
 
-    def __init__(self, listed: Callable[[], dict[str, str]]) -> None:
+    def __init__(
+        self, listed: Callable[[], dict[str, str]], spare: Callable[[], dict[str, str]]
+    ) -> None:
         super().__init__(id="keys")
         self._listed = listed
+        self._spare = spare
         self._keys: list[tuple[int, str]] = []
         """The shown keys, each with the column after its text."""
 
@@ -46,6 +50,11 @@ class KeyLine(Painted):
         room = self.app.size.width + 1  # The last label ends with a space.
         while sum(width(label) for _, label in labels) > room:
             del labels[max(0, len(labels) - 3) if listed else 0]
+        for key, name in self._spare().items():
+            label = self._label(Binding(key, "", name))
+            has_room = width(label) + sum(width(each) for _, each in labels) <= room
+            if has_room and key not in dict(labels):
+                labels.insert(len(labels) - 2, (key, label))
 
         ends = accumulate(width(label) for _, label in labels)
         self._keys = [(end, key) for end, (key, _) in zip(ends, labels, strict=True)]

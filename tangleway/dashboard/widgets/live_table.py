@@ -9,6 +9,7 @@ from textual.binding import Binding, BindingType
 from textual.geometry import Region, Size
 from textual.message import Message
 from textual.scroll_view import ScrollView
+from textual.scrollbar import ScrollBarRender
 from textual.strip import Strip
 
 from tangleway.dashboard.drawing.spans import Line, Span
@@ -17,6 +18,12 @@ from tangleway.dashboard.widgets.painted import Lined
 
 MARGIN: Line = (Span(" "),)
 """Space before every row, to align tables with other lines."""
+
+
+class _WholeCellBar(ScrollBarRender):
+    """A scroll bar without the block characters that ASCII lacks."""
+
+    VERTICAL_BARS: ClassVar[list[str]] = [" "] * len(ScrollBarRender.VERTICAL_BARS)
 
 
 class LiveTable(Lined, ScrollView, can_focus=True):
@@ -68,6 +75,11 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         """Width including the scroll bar. Textual would copy each shorter line to pad it."""
         self._painted: dict[int, object] = {}
         """What each line of the screen shows, to repaint only what has changed."""
+
+    def on_mount(self) -> None:
+        """Choose a scroll bar that the terminal can show."""
+        if self.table.signs.is_ascii:
+            self.vertical_scrollbar.renderer = _WholeCellBar  # type: ignore[misc]  # as documented
 
     def update_content(self) -> None:
         """Update the table and repaint what has changed."""

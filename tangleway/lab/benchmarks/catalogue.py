@@ -64,6 +64,12 @@ def _run_cars(options: Options) -> list[Result]:
     return cars.run(options)
 
 
+def _run_presenting(options: Options) -> list[Result]:
+    from tangleway.lab.benchmarks import presenting  # the same
+
+    return presenting.run(options)
+
+
 CATALOGUE: dict[str, Callable[[Options], list[Result]]] = {
     "signatures": signatures.run,
     "validator": validator.run,
@@ -81,6 +87,7 @@ CATALOGUE: dict[str, Callable[[Options], list[Result]]] = {
     "idle": _run_idle,
     "study": study.run,
     "district": district.run,
+    "presenting": _run_presenting,
     "commands": _run_commands,
     "export": _run_export,
     "fairness": fairness.run,

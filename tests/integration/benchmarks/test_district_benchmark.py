@@ -6,7 +6,7 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from ledger_core import CheckFailedError
-from tangleway.lab.benchmarks import commands, district, sumo_day
+from tangleway.lab.benchmarks import commands, district, presenting, sumo_day
 from tangleway.lab.benchmarks.bars import MEANINGS
 from tangleway.lab.benchmarks.district_day import district as district_scenario
 from tangleway.lab.benchmarks.options import Options
@@ -15,7 +15,8 @@ from tangleway.lab.benchmarks.timed_programs import timed_program
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("prefix", "benchmark"), [("district.", district), ("commands.", commands)]
+    ("prefix", "benchmark"),
+    [("district.", district), ("commands.", commands), ("presenting.", presenting)],
 )
 def test_district_and_commands_benchmarks_give_every_figure_of_the_page(prefix, benchmark):
     results = benchmark.run(Options(runs=1, is_quick=True))
