@@ -36,7 +36,7 @@ async def test_steady_charge_causes_few_meter_reads_and_journal_writes(site):
         await wait(9 * MINUTE)
 
     assert 54 <= calls["meter"] <= 70  # The station has sent 54 values.
-    assert calls["save"] <= 9 * 4  # Site and kiosk save a chunk and a voucher for each half slice.
+    assert calls["save"] <= 5 * 4  # Site and kiosk save a chunk and a voucher every two minutes.
     assert calls["note_all"] <= 15
     await driver.leave()
 
