@@ -15,6 +15,7 @@ from sqlmodel import Field, SQLModel
 from tangleway.kiosk.bank.records import ARCHIVE_NOTE, PAYMENT_NOTE, BankPayment
 from tangleway.kiosk.sales.sale_store import SaleStatement, create_tables, upsert_into
 from tangleway.runtime import Journal, JournalNotes
+from tangleway.runtime.journal.note_kinds import NoteName
 
 # SQLite uses a partial index only for a query that contains exactly its condition.
 _IS_UNFINISHED = text("is_unfinished = 1")
@@ -114,7 +115,7 @@ class BankPaymentStore:
 
     async def save(self, *payments: BankPayment, is_archived: bool = False) -> None:
         """Save payments in one transaction."""
-        notes = {}
+        notes: dict[NoteName, bytes | None] = {}
         for each in payments:
             notes |= self._recent.change(each.number, None if is_archived else each)
             notes |= self._archive.change(each.number, each) if is_archived else {}

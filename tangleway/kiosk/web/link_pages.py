@@ -310,6 +310,7 @@ class LinkPages:
         return self._layout.render(
             request,
             "link_list",
+            refresh_s=0,
             state=state,
             links=links,
             seal=self._seal.close(form, phone_of(request)),
