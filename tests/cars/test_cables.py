@@ -114,6 +114,7 @@ async def test_car_without_a_charging_signal_leaves_a_cable_that_does_not_fill_i
     await wait(25 * MINUTE)
     assert 5_000 < road.outlet(1).energy_wh < 6_000
     assert any("has not reached the car's battery" in line for line in anna.lines)
+    assert anna.spent == 0
 
 
 @pytest.mark.heavy

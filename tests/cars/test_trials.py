@@ -1,5 +1,7 @@
 """A site gives away the trial of a cable that a car's agent disowns, within its caps."""
 
+from unittest.mock import patch
+
 import pytest
 from msgspec.structs import replace
 
@@ -50,15 +52,6 @@ async def test_trial_of_a_strangers_cable_costs_nothing_and_counts_as_unsold(roa
 
 
 @trip
-async def test_car_pays_only_the_energy_of_a_trial_beyond_one_kwh(road):
-    await road.site(start_fee=START_FEE, power_w=50_000)
-    energy_wh, paid = await trial(road, await parked(road), 1, power_w=50_000)
-    assert energy_wh > 1_100
-    assert paid == pytest.approx((energy_wh / 1_000 - 1) * KWH_PRICE, abs=0.005)
-    assert await unsold(road) == [1_000]
-
-
-@trip
 async def test_buyer_that_disowns_a_cable_after_hours_still_pays_for_that_time(road):
     await road.site(start_fee=START_FEE)
     await trial(road, await parked(road), 1)
@@ -75,11 +68,15 @@ async def test_buyer_that_disowns_a_cable_after_hours_still_pays_for_that_time(r
 @trip
 @pytest.mark.parametrize(
     "trials",
-    [[("anna", 1), ("anna", 2), ("anna", 3)], [("anna", 1), ("ben", 1), ("carl", 1)]],
+    [[("anna", 1), ("anna", 2)], [("anna", 1), ("ben", 1)]],
     ids=["account", "outlet"],
 )
-async def test_only_two_trials_are_free_for_an_account_and_at_an_outlet(road, trials):
+async def test_trials_are_free_up_to_the_cap_of_an_account_and_of_an_outlet(road, trials):
     await road.site(start_fee=START_FEE)
     cars = {name: await parked(road, name) for name in dict(trials)}
-    results = [await trial(road, cars[name], outlet) for name, outlet in trials]
-    assert [paid > 0 for _, paid in results] == [False, False, True]
+    first_wh, first_paid = await trial(road, cars["anna"], 1)
+    with patch("charger_agent.sale.waivers.WAIVED_WH_MAX", round(first_wh) + 100):
+        energy_wh, paid = await trial(road, cars[trials[1][0]], trials[1][1])
+    assert first_paid == 0
+    assert paid == pytest.approx((energy_wh - 100) / 1_000 * KWH_PRICE, abs=0.005)
+    assert sum(await unsold(road)) == round(first_wh) + 100

@@ -230,9 +230,9 @@ class BaseSeller(ABC):
         """Return the most energy that a charge may give away after a doubtful gap."""
         return 0
 
-    def waives_trial(self, memory: DialogueState) -> bool:
-        """Return whether a charge whose buyer has disowned its cable is given away."""
-        return False
+    def waivable_trial_wh(self, memory: DialogueState) -> int:
+        """Return the most energy that is given away at a cable that its buyer has disowned."""
+        return 0
 
     def register_notes(self, terms: Terms) -> dict[NoteName, bytes]:
         """Return journal entries about a meter that counts on while the agent is off."""

@@ -7,7 +7,6 @@ import pytest
 
 from tests.cars.road import KWH_PRICE
 from tests.ordinary.days.judge import (
-    FREE_TRIAL_WH,
     TRY_S,
     Bill,
     Outcome,
@@ -15,7 +14,15 @@ from tests.ordinary.days.judge import (
     crashed_visits,
     visits,
 )
-from tests.ordinary.days.plan import POWER_W, CarPlan, Day, Gap, VisitorPlan, generated_day
+from tests.ordinary.days.plan import (
+    POWER_W,
+    CarPlan,
+    Day,
+    Gap,
+    Stranger,
+    VisitorPlan,
+    generated_day,
+)
 from tests.ordinary.days.stage import play
 from tests.support.shares import slow_after
 
@@ -53,10 +60,10 @@ def failed(**planted):
         ({"bills": BILLS[1:]}, ["unpaid"]),
         ({"bills": [*BILLS, Bill("bridge", 2.5), Bill("square", 0.2)]}, ["overpaid"] * 2),
         ({"bills": [*BILLS, Bill("mill", 0.5, 2)]}, ["overpaid"]),
-        ({"bills": [*BILLS, Bill("mill", 0.16, 1, 400)]}, []),
+        ({"bills": [*BILLS, Bill("mill", 0.16, 1, 400)]}, ["paid for a stranger"]),
         ({"bills": [*BILLS, Bill("mill", 0, 1, 400, reason=DENIED)]}, []),
         ({"bills": [*BILLS, Bill("mill", 0.16, 1, 400, reason=DENIED)]}, ["paid for a stranger"]),
-        ({"bills": [*BILLS, Bill("mill", 0.2, 1, 500)]}, ["paid for a stranger"]),
+        ({"bills": [*BILLS, Bill("mill", 0, 1, 500, reason=DENIED)]}, ["paid for a stranger"]),
     ],
 )
 def test_checker_detects_injected_billing_charging_and_barrier_errors(planted, faults):
@@ -84,7 +91,7 @@ def test_checker_excuses_uncharged_car_only_if_its_data_source_stays_offline(las
 
 @pytest.mark.parametrize(
     ("bought_wh", "is_accepted"),
-    [({1: 7_000, 3: 400}, True), ({1: 7_001}, False), ({3: 500}, False), ({1: 9, 3: 500}, False)],
+    [({1: 7_000}, True), ({1: 7_001}, False), ({3: 500}, False), ({1: 9, 3: 500}, False)],
 )
 def test_checker_excuses_cars_paying_each_others_charge_only_up_to_the_other_cars_energy(
     bought_wh, is_accepted
@@ -105,6 +112,14 @@ def test_checker_excuses_a_disowned_third_cable_only_if_the_car_has_lost_nothing
     anna = replace(GOOD, waits_s={}, bills=[bill])
     charge, *_ = visits(Day(cars=[anna.plan, ben.plan]), [anna, ben])
     assert charge.is_loss_accepted is is_accepted
+
+
+@pytest.mark.parametrize(("paid", "outcome"), [(0.4, "accepted"), (0.5, "wrong")])
+def test_checker_excuses_paying_for_a_disowned_cable_only_beyond_the_cap(paid, outcome):
+    plan = CarPlan(source="home assistant", parked_s=7_200)
+    bills = [*BILLS, Bill("mill", paid, 1, 21_000, reason=DENIED)]
+    car = replace(GOOD, plan=plan, bills=bills)
+    assert visits(Day(cars=[plan]), [car])[-1].outcome == outcome
 
 
 @pytest.mark.parametrize(
@@ -174,13 +189,13 @@ def test_car_with_a_timer_returns_to_its_idle_cable_after_trying_a_strangers():
     assert [each for each in visits(day, play(day)) if each.fault] == []
 
 
-def test_three_cars_with_swapped_cables_reach_their_targets_and_pay_only_for_a_long_trial():
+def test_three_cars_with_swapped_cables_reach_their_targets_and_pay_for_no_trial():
     day = generated_day(120034, has_gaps=False, has_visitors=False)
     outcomes = play(day)
     assert [79 <= each.percent <= 85 for each in outcomes[:3]] == [True] * 3
     charges = [each for each in visits(day, outcomes) if each.service == "charge"]
     assert [each.outcome for each in charges] == ["right"] * 3
-    assert [each.car for each in charges if each.lost] == ["ben"]
+    assert [each.car for each in charges if each.lost > 0.02] == []
 
 
 @pytest.mark.parametrize("seed", slow_after(1, (861017, 861012)))
@@ -201,5 +216,13 @@ def test_car_that_has_charged_elsewhere_leaves_a_strangers_cable_once_it_reports
     (bill,) = ben.bills
     assert bill.is_disowned
     assert bill.quantity <= POWER_W * (7_704 + TRY_S - 2_454) / 3_600
-    due = (bill.quantity - FREE_TRIAL_WH) / 1_000 * KWH_PRICE
-    assert ben.spent == pytest.approx(due, abs=0.01)
+    assert ben.spent == 0
+
+
+def test_car_that_reports_every_quarter_of_an_hour_pays_nothing_for_a_strangers_cable():
+    car = CarPlan(
+        source="home assistant", moving_s=0, parked_s=900, delay_s=20, battery_wh=20_000, seed=0.5
+    )
+    (outcome,) = play(Day(cars=[car], strangers=[Stranger(1, 200, 40_000)]))
+    assert any(each.is_disowned and each.quantity > 2_000 for each in outcome.bills)
+    assert outcome.spent == pytest.approx(outcome.got_wh / 1_000 * KWH_PRICE, abs=0.02)
