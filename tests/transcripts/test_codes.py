@@ -17,6 +17,7 @@ from tangleway.negotiation import (
 )
 from tangleway.negotiation.messages import ENTRY_OPENS, PAY_LATER, ReasonDetail, only_asked
 from tangleway.runtime import PlaceTakenError
+from tangleway.runtime.sessions.session import MESSAGES_MAX
 from tests.support.dialogues.cast import CALL
 from tests.support.dialogues.scenes import (
     accepted_buyer,
@@ -56,6 +57,11 @@ def test_refusal_carries_a_reason_code_only_for_buyers_that_support_codes(scene,
     sent = answer(scene(), Does("declined", reason))
     assert (sent["reason"], sent["ending"]) == (str(reason), ending)
     assert "ending" not in answer(scene(), Does("declined", reason), reads_codes=False)
+
+
+def test_restored_seller_that_has_lost_its_buyer_numbers_its_stop_just_below_the_buyers_limit():
+    memory = (delivering_seller() >> Does("end_without_buyer")).played().memory
+    assert MESSAGES_MAX - 1_000 < unseal(memory.last_frame).number < MESSAGES_MAX - 10
 
 
 def test_seller_sends_a_reason_code_when_it_ends_after_a_crash_a_missing_hold_or_a_stop():
