@@ -225,6 +225,8 @@ class TransactionStart:
                 return
             self._has_plug_in_timed_out = True
             had_cable = connector.state.plugged_at_us < connector.session.start_requested_at_us
+            if had_cable and self._may_have_left_unreported:
+                self._station.states.record_empty(connector)
             if had_cable and connector.has_cable:
                 connector.move(TransactionStep.WITHDRAW)
                 advice = await self._explain_failed_start(is_refused=False)
@@ -244,6 +246,18 @@ class TransactionStart:
                 await self._request_start()
             except DriverRefusedError as error:  # It may be about to start.
                 self._log.info("the station refused a repeated start", reason=str(error))
+
+    @property
+    def _may_have_left_unreported(self) -> bool:
+        """Whether only a state from before an outage shows a cable at which nothing starts.
+
+        MicroOcpp never repeats a lost status, and in OCPP 2 cannot be asked for one.
+        """
+        station = self._station
+        connector = self._connector
+        has_other_cause = station.may_be_used(connector) or station.starts_once(connector)
+        is_stale = connector.has_cable and not station.states.is_current(connector)
+        return is_stale and station.is_connected and not has_other_cause
 
     async def _may_start_be_unheard(self) -> bool:
         """Return whether a silent link may hide the awaited start, or it has come meanwhile."""
