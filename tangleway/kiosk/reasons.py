@@ -145,6 +145,7 @@ class Reason(StrEnum):
     )
     REPLUG = translatable("the charger does not start: pull out the cable, and plug it in again")
     QUICKER = translatable("somebody else was quicker at this outlet")
+    SECOND_DRIVER = translatable("another driver has paid at this outlet, so you pay nothing more")
     USED_CABLE = translatable("another purchase has charged the car at this outlet")
 
     # Outages.

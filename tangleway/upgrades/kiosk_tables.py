@@ -32,6 +32,7 @@ _TABLES = {
         id_hash VARCHAR NOT NULL, plugged_us INTEGER NOT NULL, cable_from_us INTEGER NOT NULL,
         cable_by_us INTEGER NOT NULL, plug_in INTEGER NOT NULL,
         is_takeover_confirmed BOOLEAN NOT NULL, budget INTEGER NOT NULL,
+        suspended_us INTEGER NOT NULL,
         charged_until_us INTEGER NOT NULL, stopped_us INTEGER NOT NULL, shortfall INTEGER NOT NULL,
         is_shortfall_dismissed BOOLEAN NOT NULL, mix_up_loss INTEGER NOT NULL,
         evidence VARCHAR NOT NULL, gap VARCHAR, outlet VARCHAR NOT NULL, cable_us INTEGER NOT NULL,
@@ -132,6 +133,7 @@ class _Sale(msgspec.Struct):
     gap: msgspec.Raw = _NULL
     evidence: msgspec.Raw = msgspec.Raw(b"{}")
     budget: int = 0
+    suspended_us: int = 0
     charged_until_us: int = 0
     is_inside: bool = False
     is_ended_by_restart: bool = False

@@ -213,6 +213,29 @@ class SellerOffers:
             shown = await ask()
         return shown
 
+    async def quote_sold_outlet(
+        self, seller: str, place: str, *, client: str = "", group: str = ""
+    ) -> ShownPrice:
+        """Return the price for a second driver, at an outlet that is in use or out of order.
+
+        Raises:
+            OfferRefusedError: The outlet is closed, or the site gives this kiosk no such price.
+            UnavailableError: The site or the ledger is offline.
+        """
+        return await self._prices[seller].get(
+            (place, 0, "sold outlet", group),
+            lambda: self._request_price(
+                seller,
+                place,
+                service=Service.CHARGE,
+                time_s=0,
+                stay="",
+                group=group,
+                car=CarDetails(only_looks=True),
+            ),
+            client=client,
+        )
+
     async def _quote_toll(
         self, advert: Advert, vehicle_class: str, *, client: str, group: str
     ) -> ShownPrice:
@@ -375,13 +398,14 @@ class SellerOffers:
         stay: str,
         group: str,
         has_no_ticket: bool = False,
+        car: CarDetails | None = None,
     ) -> ShownPrice:
         """Ask a seller for its price."""
         now_us = self._clock.now_us()
         is_charge = service is Service.CHARGE
         at_most = self._up_to if is_charge else None
         order = self.order(seller, place, time_s=time_s, at_most=at_most, group=group)
-        order = msgspec.structs.replace(order, has_no_ticket=has_no_ticket)
+        order = msgspec.structs.replace(order, has_no_ticket=has_no_ticket, car=car)
         if stay:  # Perhaps the car can leave for nothing.
             offer = await self._buyer.price(order, stay=bytes.fromhex(stay))
         else:

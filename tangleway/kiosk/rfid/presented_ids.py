@@ -1,7 +1,8 @@
 """An id that a station has read, and the outlet for which it pays.
 
 An *id* names an RFID card, or a car that identifies itself. It pays for the outlet at which the
-station has started for it, or else for the station's only cable that waits for payment.
+station has started for it, or else for the station's only cable that waits for payment. If none
+waits, a card can be a second driver's, at the station's only outlet with a car in doubt.
 """
 
 from contextlib import suppress
@@ -25,6 +26,9 @@ connected for longer probably belongs to another driver. [µs]"""
 LEFT_US = 15 * S_PER_MINUTE * US_PER_S
 """How long an unpaid car may belong to somebody who still wants to pay. Without a limit, one
 abandoned cable would keep all cards from paying at a station. [µs]"""
+
+CARD_FIRST_US = 190 * US_PER_S
+"""A tap beside a free outlet may be for a cable that comes there: stations wait less long. [µs]"""
 
 CABLE_LAG_US = 5 * US_PER_S
 """How much later than its station's driver a site may notice a cable. [µs]"""
@@ -67,6 +71,8 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     is_certain: bool = False
     """Whether the id can belong to only one car at the station. False if its owner may still plug
     in, or if somebody may pay for the owner's car in another way."""
+    has_other_connectors: bool = False
+    """Whether the station also has connectors that are no outlets of the site."""
     is_car: bool = False
     """Whether the station has read the id from a car, not from a card."""
     plugged_before_s: dict[str, int] = {}
@@ -95,6 +101,29 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
         """Return when an outlet's cable came; 0 if that is unknown. [µs since the Unix epoch]"""
         before_s = self.plugged_before_s.get(place)
         return 0 if before_s is None else self.read_us - before_s * US_PER_S
+
+
+async def price_after_gap(kiosk: Kiosk, presented: PresentedId, id_hash: str) -> ShownPrice | None:
+    """Return the price for a second driver's card; None if the tap may be meant for another car."""
+    seller = presented.seller
+    if presented.is_car or presented.has_started or presented.has_other_connectors:
+        return None
+    in_doubt = [it for it in presented.station if kiosk.sales.admits_second_driver(seller, it)]
+    if len(in_doubt) != 1 or not set(presented.outlets) <= set(in_doubt):
+        return None
+
+    others = set(presented.station) - set(in_doubt)
+    if any(  # Drivers also tap after they have unplugged.
+        sale.quote.seller == seller
+        and sale.quote.place in others
+        and (sale.ended_us or presented.read_us) > presented.read_us - LEFT_US
+        for sale in kiosk.sales.charges_of(id_hash)
+    ):
+        return None
+    has_free_outlet = any(kiosk.sale_at(seller, each) is None for each in others)
+    takes_over_us = presented.read_us + (CARD_FIRST_US if has_free_outlet else 0)
+    price = await _price_at(kiosk, presented, in_doubt[0])
+    return msgspec.structs.replace(price, by_cable=True, takes_over_us=takes_over_us)
 
 
 async def price_for_waiting_car(kiosk: Kiosk, presented: PresentedId) -> ShownPrice:

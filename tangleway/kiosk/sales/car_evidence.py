@@ -32,7 +32,7 @@ async def record_proof(journal: Journal, live: LiveSale, *, at_us: int) -> None:
 
     A tap long after a gap proves nothing: the payer may have come back to another driver's car.
     """
-    if not _is_running_charge(live):
+    if not _is_running_charge(live) or live.charge.suspended_us:  # Its bill must not grow.
         return
     if (gap := live.gap) is None or not gap.is_doubtful or gap.covers(at_us):
         evidence = replace(live.charge.evidence, proved_us=at_us)

@@ -41,6 +41,7 @@ from tangleway.kiosk.sales.saved_sales import (
     id_hash_of,
     stay_after,
 )
+from tangleway.kiosk.sales.second_drivers import admits_second_driver, has_claim, is_second_driver
 from tangleway.negotiation import Service
 from tangleway.runtime import Runtime
 
@@ -313,11 +314,18 @@ class SaleQueries:
         """Return the sale that uses an outlet or bay; see `LiveSale.uses_place`."""
         return next((each for each in self.sales_at(seller, place) if each.uses_place), None)
 
+    def admits_second_driver(self, seller: str, place: str) -> bool:
+        """Return whether an outlet can be bought although it has a charge, because of a gap."""
+        user = self.user_of(seller, place)
+        sales = self.sales_at(seller, place) if user is None else [user]
+        return any(admits_second_driver(each, self._clock.now_us()) for each in sales)
+
     def ahead_of(self, live: LiveSale) -> LiveSale | None:
         """Return the sale for which a charge has to wait at its outlet, if any.
 
         That is the outlet's user, or a sale for the same cable that waits for its rest. Otherwise a
-        stranger's waiting purchase could get between the two parts of an interrupted charge.
+        stranger's waiting purchase could get between the two parts of an interrupted charge. A
+        second driver waits for that sale, too, until it is suspended and waits in turn.
         """
         sale = live.charge
         others = [
@@ -328,10 +336,12 @@ class SaleQueries:
             each
             for each in others
             if isinstance(each.sale, ChargeSale)
-            and each.sale.charged_until_us > sale.cable_from_us
+            and each.sale.charged_until_us > (0 if sale.quote.takes_over_us else sale.cable_from_us)
             and not each.is_ending
+            and not (each.sale.suspended_us and is_second_driver(live, each))
         ]
-        return next(iter(users if sale.charged_until_us else users + interrupted), None)
+        seconds = [each for each in others if has_claim(each, live, self._clock.now_us())]
+        return next(iter(users + seconds + ([] if sale.charged_until_us else interrupted)), None)
 
     def charged_meanwhile(self, live: LiveSale) -> ChargeSale | None:
         """Return another payer's charge that has used a purchase's outlet since its payment.

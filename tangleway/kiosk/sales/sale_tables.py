@@ -88,6 +88,7 @@ class ChargeRow(_Row, table=True):
     plug_in: int
     is_takeover_confirmed: bool
     budget: int
+    suspended_us: int
     charged_until_us: int
     stopped_us: int
     shortfall: int

@@ -26,7 +26,7 @@ from tangleway.kiosk.sales.saved_sales import (
 )
 from tangleway.kiosk.sales.toll_passes import PASS_US
 from tangleway.kiosk.web.bank_pages import BankPages
-from tangleway.kiosk.web.cable_values import doubtful_gap, is_cable_hidden
+from tangleway.kiosk.web.cable_values import doubtful_gap
 from tangleway.kiosk.web.card_pages import CardPages
 from tangleway.kiosk.web.charge_estimates import short_of_money_wh
 from tangleway.kiosk.web.end_reasons import end_reason
@@ -274,7 +274,7 @@ class SalePages:
             "asks_for_car": live is not None and self._asks_for_car(live),
             "entry_refusal": None if live is None else live.entry_refusal,
             "has_charged": live is not None and live.is_charging.is_set(),
-            "is_cable_hidden": live is not None and is_cable_hidden(live, now_us),
+            "is_cable_hidden": live is not None and live.is_cable_hidden(now_us),
             "replug_s": REPLUG_S,
             "gap": doubtful_gap(sale, live, cost=cost),
         }

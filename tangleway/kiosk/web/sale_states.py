@@ -8,7 +8,6 @@ from tangleway.kiosk.reasons import Reason, reason_of, translatable
 from tangleway.kiosk.sales.closing import EXIT_OPENS_US
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.saved_sales import SaleStage, StaySale, VisitorSale
-from tangleway.kiosk.web.cable_values import is_cable_hidden
 from tangleway.negotiation import Service
 
 CONFIRMING_US = 15 * US_PER_S
@@ -219,7 +218,7 @@ def _charge_state(live: LiveSale, now_us: int) -> SaleState:
     if not live.is_waiting and live.is_site_silent(now_us):
         return SaleState.SITE_SILENT
     is_out = sale.plug_in and live.is_waiting and live.lacks_cable
-    if is_out and not (live.is_charging.is_set() or is_cable_hidden(live, now_us)):
+    if is_out and not (live.is_charging.is_set() or live.is_cable_hidden(now_us)):
         return SaleState.CABLE_OUT
     if live.obstacle:
         return _BY_OBSTACLE.get(reason_of(live.obstacle), SaleState.OBSTRUCTED)

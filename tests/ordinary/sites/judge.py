@@ -12,7 +12,7 @@ from tests.ordinary.sites.overload_judge import OF_LIMITS, has_overloaded_twice,
 from tests.ordinary.sites.page_judge import is_beyond_cap, may_end, page_faults
 from tests.ordinary.sites.plan import PRICE
 from tests.ordinary.sites.rows_judge import is_stuck, row_faults
-from tests.ordinary.sites.swaps import OUTAGES, accepted_swap
+from tests.ordinary.sites.swaps import OUTAGES, accepted_swap, locked_out_drivers
 from tests.ordinary.sites.trouble_judge import FAIR, starved_cars
 
 STARTED_WH = 20
@@ -41,7 +41,7 @@ class Accepted(Failure):
 
 def findings(plan, record):
     checks = (_overloads, _starved_cars, _starved_in_troubles, _unsold_outlets, _bills, _energy)
-    checks += (_alerts, _shown_powers, _profiles, _pages, _rows)
+    checks += (_alerts, _shown_powers, _profiles, _pages, _rows, _second_drivers)
     return [each for check in checks for each in check(plan, record)]
 
 
@@ -162,6 +162,11 @@ def _bills(plan, record):
             yield Failure("money held", stay.outlet, f"{visit.paid - due:.2f} € in the end")
         elif visit.paid - due > ROUNDING:
             yield Failure("bill too high", stay.outlet, f"by {visit.paid - due:.2f} € for {stay}")
+
+
+def _second_drivers(plan, record):
+    for stay, page in locked_out_drivers(plan, record):
+        yield Failure("cannot pay", stay.outlet, f"page: {page}")
 
 
 def _energy(plan, record):

@@ -57,6 +57,8 @@ class Visit:
     unplugged_s: float | None = None
     tried_s: float | None = None
     """When the outlet's page first answered its driver."""
+    refusal: str = ""
+    """The outlet's page, if it has let its driver buy nothing."""
     has_paid: bool = False
     """Whether the page has shown a running sale, and its driver has not stopped it."""
     had_transaction: bool = False

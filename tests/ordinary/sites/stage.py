@@ -32,6 +32,7 @@ from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.plan import PRICE, Stay
 from tests.ordinary.sites.record import Record, Row, Visit
 from tests.ordinary.sites.stations import StationBay
+from tests.ordinary.sites.swaps import IN_USE, NOTICED_S
 from tests.ordinary.sites.wallboxes import WALLBOXES
 from tests.support.processes.kiosk_at_the_mill import new_card
 from tests.support.processes.servers import free_port
@@ -142,6 +143,13 @@ class Stage:
             plug_in()
             await wait(30)
             await phone.open()
+            # A site needs a while to notice an outage, and with it that a car may have left.
+            while stay.pays and IN_USE.search(visit.refusal):
+                if story_s() > visit.tried_s + NOTICED_S + 30:
+                    break
+                await self._pay(stay)
+                visit.has_paid = phone.button("Stop") is not None
+                await wait(30)
         except ClientError:
             plug_in()
         self.say(stay.outlet, "page:", phone.text[:170])
@@ -153,6 +161,7 @@ class Stage:
         visit.tried_s = story_s() if visit.tried_s is None else visit.tried_s
         if stay.pays and person.phone.button("charge for up to"):
             await person.pay(takes_s=5)
+        visit.refusal = "" if person.phone.button("Stop") else person.phone.text[:200]
 
     def _leave(self, stay):
         if (visit := self.record.visits[stay]).unplugged_s is None:

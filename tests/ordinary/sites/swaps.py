@@ -1,5 +1,10 @@
 """The changes of cars that no site can see: which ones the threat model accepts, and which not."""
 
+import re
+
+IN_USE = re.compile("is in use")
+BEHIND = re.compile("was quicker|It is my car")
+
 REPLUG_S = 30
 WINDOW_S = 600
 """How long a driver who pays first has to plug in."""
@@ -42,6 +47,20 @@ def accepted_swap(plan, record, stay):
     if was_never_seen and got_wh < 1 and came_s <= stay.comes_s + PAYS_S + WINDOW_S:
         return "a visitor pays, and leaves before the site can see a cable"
     return None
+
+
+def locked_out_drivers(plan, record):
+    """Yield each driver who wants to pay, but is kept from it by a car that has left."""
+    for stay in plan.stays:
+        visit = record.visits[stay]
+        earlier = [it for it in plan.stays if it.outlet == stay.outlet and it is not stay]
+        if not stay.pays or not any(0 < it.leaves_s <= stay.comes_s for it in earlier):
+            continue
+        has_stayed = (stay.leaves_s or plan.story_s + plan.heals_s) > stay.comes_s + NOTICED_S + 60
+        if has_stayed and IN_USE.search(visit.refusal):
+            yield stay, visit.refusal
+        elif BEHIND.search(visit.page):
+            yield stay, visit.page
 
 
 def is_replug(record, stay, *, within_s=REPLUG_S):

@@ -53,7 +53,6 @@ def played_with_twin(plan, play):
     twin = twin_look(plan, play, unpaid=unpaid)
     look = look._replace(
         rows={it: _settled(plan, record, it, row) for it, row in look.rows.items()},
-        sale_pages=_pages_without_waiver(plan, record, look),
     )
     return record, [*found, *differences(plan, look, twin, excused=excused)]
 
@@ -64,14 +63,6 @@ def _settled(plan, record, outlet, row):
     if any(abs(each - healed_s(plan)) < late_s for each in record.traces[outlet].changes_s):
         return row._replace(text=row.text.replace(UNAPPLIED, "site limit"))
     return row
-
-
-def _pages_without_waiver(plan, record, look):
-    """Leave out a driver who waits while the car charges on a purchase with a doubtful gap."""
-    gone = (it for it in plan.stays if it.leaves_s)
-    waived = {it.outlet for it in gone if WAIVER.search(record.visits[it].last_page)}
-    pages = look.sale_pages.items()
-    return {it: page for it, page in pages if not (it in waived and "was quicker" in page)}
 
 
 def _is_paid(stay, plan, record, *, look, excused):

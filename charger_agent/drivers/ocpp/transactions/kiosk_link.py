@@ -447,6 +447,7 @@ class KioskLink:
                 "outlets": reading.outlets,
                 "served": reading.served,
                 "station": [each.outlet for each in self._connectors.values()],
+                "has_other_connectors": self.has_unsold_connectors,
                 "is_car": reading.is_car,
                 "is_certain": reading.is_certain,
                 "plugged_before_s": {
