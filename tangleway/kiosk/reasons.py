@@ -66,7 +66,8 @@ class Reason(StrEnum):
     )
     LOW_CARD = translatable("your card holds too little for this: use another card")
     CARD_USED_UP = translatable("your card holds too little to charge any more")
-    DAILY_LIMIT = translatable("your linked card or car has reached its daily limit")
+    CARD_RAN_OUT = translatable("the money on your card ran out")
+    DAILY_LIMIT = translatable("your linked card or car had reached its daily limit")
     TWO_LOW_CARDS = translatable("this card holds too little to pay alone")
     KEPT_FOR_EXIT = translatable(
         "your card needs its money for the exit of the car park: use another card"

@@ -46,4 +46,6 @@ def unexpected_end(sale: VisitorSale, *, up_to: int) -> str:
     if not isinstance(sale, ChargeSale) or sale.stage is not SaleStage.ENDED:
         return ""
     reason = end_reason(sale, up_to=up_to)
+    if reason is Reason.CARD_USED_UP:  # It may have got money since.
+        return Reason.CARD_RAN_OUT
     return "" if reason_of(reason, stopped=sale.stopped) in _NO_NEWS else reason

@@ -215,6 +215,7 @@ async def test_charge_that_a_cards_page_lists_is_stopped_without_the_code(
         else:
             await town.staff(JoinCards(card=code, into=(new := await town.card(100))))
             await (phone := await town.phone_with(new)).open("/card")
+        assert phone.page.links["Show the charge"] == phone.page.links["Show"]
         await phone.follow("Show")
         await phone.tap("Stop")
         assert phone.page.state in {"stopping", "settling", "paid"}
@@ -252,7 +253,7 @@ async def test_card_stays_remembered_when_it_is_scanned_again(tmp_path: Path) ->
 
 
 async def test_scan_list_and_receipt_say_that_the_card_has_run_out(tmp_path: Path) -> None:
-    reason = "Your card holds too little to charge any more"
+    reason = "The money on your card ran out"
     async with visited_town(tmp_path, "mill") as town:
         phone = await charge(town, await town.card(80))
         await town.clock.sleep(90)

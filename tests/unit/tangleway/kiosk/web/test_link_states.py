@@ -148,7 +148,7 @@ async def test_scan_says_that_the_daily_limit_has_ended_a_charge(
         (live,) = town.kiosk.sales.running_for(town.ids.hash_of("04A1"))
         await live.is_over.wait()
         await phone.open("/at/mill/left")
-        assert "has reached its daily limit" in phone.page.panel
+        assert "had reached its daily limit" in phone.page.panel
 
 
 async def test_question_and_confirmation_show_the_daily_limit(tmp_path: Path) -> None:
