@@ -78,7 +78,7 @@ class KeptRecords:
 
     def note_seen(self, record: Records) -> None:
         """Take note of an accepted record, which may close a hold."""
-        if record["kind"] in rules.CLOSING:
+        if int(record["kind"]) in rules.CLOSING:
             self.note_closed(record["target"].tobytes())
 
     def mark_lost(self) -> None:

@@ -136,7 +136,7 @@ class SalesBook:
 
     async def book_recovered(self, dialogue: str) -> None:
         """Count a sale again if it was booked as lost, because its payment is final now."""
-        if await self._journal.notes(LOST_NOTE + dialogue):
+        if await self._journal.read_note(LOST_NOTE + dialogue) is not None:
             await self._journal.note(LOST_NOTE + dialogue, None)
             await self.load()
 
