@@ -748,6 +748,8 @@ class BuyerSession(Session):
 
     def background_tasks(self) -> Iterable[Coroutine[object, object, None]]:
         """Return the tasks that find a seller that has moved, and a hold that was closed."""
+        if not self.memory.service.on_hold:
+            return (self._follow_seller(),)
         return self._follow_seller(), self._watch_hold()
 
     async def _follow_seller(self) -> None:

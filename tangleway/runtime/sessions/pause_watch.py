@@ -104,7 +104,9 @@ class PauseWatch:
     async def _watch(self) -> None:
         """Read the device during a pause, which may last for days: its car may leave meanwhile."""
         while self._memory.phase is Phase.OPEN:
-            await self._clock.sleep(PAUSED_LOOK_S)
+            is_paused = self._memory.paused or self.is_device_silent
+            rarer = 1 if is_paused else self._dialogue.silence_factor
+            await self._clock.sleep(PAUSED_LOOK_S * rarer)
             if not self._memory.paused and not self.is_device_silent:
                 continue
             try:
