@@ -37,6 +37,7 @@ from tangleway.runtime.clock import Clock
 from tangleway.runtime.journal.archive import ArchivingJournal, sales_without_bills
 from tangleway.runtime.journal.journal import Entry, Journal
 from tangleway.runtime.journal.note_kinds import NoteName
+from tangleway.runtime.journal.notes import JournalNotes
 
 PLACES_LISTED_MAX = 50
 """Maximum number of places that are listed separately; a larger site only has a total."""
@@ -136,7 +137,7 @@ class SalesBook:
 
     async def book_recovered(self, dialogue: str) -> None:
         """Count a sale again if it was booked as lost, because its payment is final now."""
-        if await self._journal.read_note(LOST_NOTE + dialogue) is not None:
+        if await JournalNotes(self._journal, LOST_NOTE).get(dialogue) is not None:
             await self._journal.note(LOST_NOTE + dialogue, None)
             await self.load()
 
