@@ -1,10 +1,13 @@
 """A study's work grows with its sales, and not with the time that its cars rest."""
 
+from contextlib import closing
+
 import pytest
 
 import tangleway as tw
 from scenarios.reporting import result_rows
 from scenarios.simulation import agent_process, play
+from tangleway.negotiation import verify_session_receipt
 from tests.support.counted_work import count_calls
 from tests.support.depot import depot, pricing, read, van
 from tests.support.shares import slow_after
@@ -49,6 +52,21 @@ def test_work_per_sale_does_not_grow_with_the_number_of_earlier_sales(service):
     first, early, late = (calls(STEPS[service], rounds) for rounds in (1, 5, 21))
 
     assert (late - early) / 16 < 1.05 * (early - first) / 4
+
+
+def test_receipts_that_a_study_puts_together_later_prove_its_sales_to_both_sides():
+    scenario = town([STEPS["charging"], STEPS["parking"], STEPS["tolls"]])
+
+    with closing(play.Playing(read(scenario).story, 1)) as playing:
+        playing.run_to_end()
+
+    world = playing.world
+    [car] = world.cars
+    sold = {name: it for each in world.sellers for name, it in each.receipts.kept.items()}
+    assert len(sold) == 3
+    assert car.receipts.kept.keys() == sold.keys()
+    for content in (*sold.values(), *car.receipts.kept.values()):
+        verify_session_receipt(content, world.policy)
 
 
 @pytest.mark.parametrize(
