@@ -230,11 +230,13 @@ class TipPool:
 
     def _second_recent(self, first: _Tip) -> _Tip | None:
         """Return the latest record except `first`, if possible from a different issuer."""
-        others = (tip for tip in reversed(self._recent) if tip.id != first.id)
-        latest = next(others, None)
-        if latest is None or latest.issuer != first.issuer:
-            return latest
-        return next((tip for tip in others if tip.issuer != first.issuer), latest)
+        latest = None
+        for tip in reversed(self._recent):
+            if tip.id != first.id:
+                if tip.issuer != first.issuer:
+                    return tip
+                latest = latest or tip
+        return latest
 
 
 def _without_repetitions(rows: Bytes) -> list[bytes]:

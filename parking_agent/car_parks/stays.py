@@ -686,6 +686,8 @@ class StayBook:
         if self._journal is not None:
             name = PARKED_NOTE + parked.stay.hex()
             await self._journal.note(name, PARKED_NOTE.pack(parked))
+        if len(self._cars) <= LEFT_MAX:
+            return
         gone = (car for car in self._cars.values() if car.has_left and not car.is_marked_gone)
         departed = [car for car in gone if not (car.promised or car.needs_confirmation)]
         for car in departed[:-LEFT_MAX]:
