@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from charger_agent.drivers.ocpp.connector import CHARGING_W_MIN, Connector
@@ -20,7 +21,7 @@ from tangleway.devices.delays import (
 )
 from tangleway.runtime import DriverFaultedError
 
-DISAGREES_S = USUAL_LIMIT_DELAY_S
+DISAGREEMENT_MAX_S = USUAL_LIMIT_DELAY_S
 """How long a meter must disagree with a limit until the limit is sent in the next way. [real s]"""
 
 PAUSE_IGNORED_S = EFFECT_SHOWN_MAX_S
@@ -30,7 +31,7 @@ PAUSE_IGNORED_S = EFFECT_SHOWN_MAX_S
 DELAY_MAX_S = LIMIT_DELAY_MAX_S + USUAL_EFFECT_S
 """The longest delay of a limit's effect to wait for before another way is tried. [real s]"""
 
-COMPARED_S = VALUE_LAG_MAX_S
+RETEST_S = VALUE_LAG_MAX_S
 """How long the usual way must work, beyond the delay that was seen, to pass its test. [real s]"""
 
 SEND_AGAIN_S = 240.0
@@ -58,7 +59,7 @@ VOLTAGE_SHARE = 30
 this number."""
 
 
-class _Comparison(NamedTuple):
+class _UsualWayRetest(NamedTuple):
     """A second test of the usual way, after another one has seemed to work."""
 
     other: LimitWay
@@ -67,14 +68,31 @@ class _Comparison(NamedTuple):
     """How long the meter had disagreed; the station or its car may only be that late. [real s]"""
 
 
+@dataclass
+class _WaySearch:
+    """The search for a way that makes the meter agree with the limit; it ends when they agree."""
+
+    disagreed_since_us: int = 0
+    """The start of the disagreement; 0 until another way has been tried."""
+    exceeded_w: int | None = None
+    """The limit that was exceeded when it was last sent; None if power was withheld instead."""
+    is_lost_at_resume: bool = False
+    """Whether the excess began with the power, so that the station may have dropped the limit."""
+    may_be_start_delay: bool = False
+    """Whether the way was changed while the station may only have delayed its first power."""
+    has_tried_all: bool = False
+
+
 class LimitEffects:
     """Watches the effect of the limits at one connector, during one transaction.
+
+    A *way* is a form in which a limit can be sent, such as a type of charging profile.
 
     An accepted limit counts once its effect is seen. It is sent in the next of the `WAYS` if a
     fresh value stays above it, or if no power flows while the station reports that it withholds it.
     When the meter agrees, the usual way is tested again, and the other one is saved only if that
-    fails again. So a late station, meter or car changes nothing. If no other way gets the credit,
-    the next search waits as long as this one has lasted.
+    fails again. So a late station, meter or car changes nothing. If no other way is confirmed, the
+    next search waits as long as this one has lasted.
 
     A station that drops limits while its car rests reports nothing wrong. So a higher limit that
     does not wake a car from a low one is sent once in the next way, too. A higher limit is also
@@ -105,14 +123,10 @@ class LimitEffects:
         self._allowed_since_us = 0  # since when power has been allowed but has not flowed
         self._delayed_since_us = 0  # since when the station has withheld the first power
         self._sent_at_us = 0  # when the limit was last sent because of the meter
-        self._exceeded_w: int | None = None  # the limit that was exceeded then, if that was why
         self._repeated_excess_us = 0  # the start of the excess for which the limit was repeated
-        self._is_lost_at_resume = False  # whether that excess began with the power
-        self._has_tried_all = False
-        self._may_be_chance = False  # whether the way was changed for the first power
-        self._disagreed_since_us = 0  # the start of what the present search is for
-        self._comparison: _Comparison | None = None
-        self._has_failed_again = False  # whether the usual way has failed its second test
+        self._search = _WaySearch()
+        self._retest: _UsualWayRetest | None = None
+        self._has_failed_retest = False  # whether the usual way has failed its second test
         self._has_ended_trial = False  # whether a resting car has ended one without a result
         self._reached_w = 0  # the latest limit that the car has used in full
         self._load: OutletLoad | None = None
@@ -232,15 +246,17 @@ class LimitEffects:
         )
 
     @property
-    def _patience_s(self) -> float:
+    def _disagreement_max_s(self) -> float:
         """How long the meter may disagree until the limit is sent in another way. [real s]"""
-        comparison = self._comparison
-        if comparison is None:
-            return DISAGREES_S + (0.0 if self._disagreed_since_us else self._limits.delay_s)
-        # A limit from just before the comparison may not have had its effect either.
-        searched_from_us = comparison.began_at_us - comparison.delay_s * US_PER_S
+        retest = self._retest
+        if retest is None:
+            return DISAGREEMENT_MAX_S + (
+                0.0 if self._search.disagreed_since_us else self._limits.delay_s
+            )
+        # A limit from just before the retest may not have had its effect either.
+        searched_from_us = retest.began_at_us - retest.delay_s * US_PER_S
         has_changed = self._connector.power_changed_at_us > searched_from_us
-        return DISAGREES_S + (comparison.delay_s if has_changed else 0.0)
+        return DISAGREEMENT_MAX_S + (retest.delay_s if has_changed else 0.0)
 
     @property
     def _has_voltage_drifted(self) -> bool:
@@ -281,24 +297,24 @@ class LimitEffects:
             )
 
         since_us = max(began_us, self._sent_at_us)
-        if self._comparison:
+        if self._retest:
             # A slow meter repeats a reading from before the latest limit.
             value_us = min(value_us, self._load_changed_us)
             # A late station that follows one lower limit after another stays above the latest.
             since_us = max(since_us, self._load_fell_us)
         is_new = self._repeated_excess_us != began_us
         has_resumed = 0 <= began_us - connector.state.resumed_at_us < RESUMED_S * US_PER_S
-        has_lasted = value_us - since_us > self._patience_s * US_PER_S
+        has_lasted = value_us - since_us > self._disagreement_max_s * US_PER_S
         may_be_lost = has_resumed or (has_lasted and self._quirks.known.is_way_proven)
-        if is_new and may_be_lost and not self._comparison:
+        if is_new and may_be_lost and not self._retest:
             self._repeated_excess_us = began_us
-            self._is_lost_at_resume = has_resumed
+            self._search.is_lost_at_resume = has_resumed
             self._sent_at_us = self._clock.now_us()
-            self._exceeded_w = connector.allowed_w
+            self._search.exceeded_w = connector.allowed_w
             await self._send_again()
         elif has_lasted:
             self._repeated_excess_us = began_us
-            self._is_lost_at_resume = False
+            self._search.is_lost_at_resume = False
             await self._send_in_next_way(is_excess=True)
 
     def _detect_withheld_power(self) -> bool:
@@ -309,12 +325,13 @@ class LimitEffects:
         connector = self._connector
         known = self._quirks.known
         if connector.state.withheld_since_us:
-            is_suspect = not (self.is_start_delayed and (known.delays_start or self._has_tried_all))
+            is_delay_likely = known.delays_start or self._search.has_tried_all
+            is_suspect = not (self.is_start_delayed and is_delay_likely)
         else:  # Some stations report charging whatever their limit is.
             is_suspect = not (
-                known.is_way_proven or connector.state.draws_no_power or self._has_tried_all
+                known.is_way_proven or connector.state.draws_no_power or self._search.has_tried_all
             )
-        is_suspect |= bool(self._comparison) and not connector.is_car_resting
+        is_suspect |= bool(self._retest) and not connector.is_car_resting
         is_open = is_suspect and not connector.session.limit_fault
         if not is_open or connector.allowed_w < CHARGING_W_MIN or self._does_power_flow:
             self._allowed_since_us = 0
@@ -326,8 +343,8 @@ class LimitEffects:
         # Unless the station says so itself, only a meter value shows that there is still no power.
         seen_us = now_us if connector.state.withheld_since_us else self._meter.current_value_at_us
         # A station that takes seconds to accept a limit needs as long to follow it.
-        withheld_s = self._patience_s + 2 * self._limits.answer_s
-        if known.is_way_proven and not (self._comparison or self._disagreed_since_us):
+        withheld_s = self._disagreement_max_s + 2 * self._limits.answer_s
+        if known.is_way_proven and not (self._retest or self._search.disagreed_since_us):
             withheld_s = max(withheld_s, DELAY_MAX_S)  # Its way has worked, so it may be late.
         return seen_us - since_us > withheld_s * US_PER_S
 
@@ -341,8 +358,8 @@ class LimitEffects:
     async def _end_open_trial(self) -> None:
         """Return to the station's own way, once: if that fails again, the other one stays."""
         self._has_ended_trial = True
-        self._exceeded_w = None
-        self._disagreed_since_us = 0
+        self._search.exceeded_w = None
+        self._search.disagreed_since_us = 0
         self._connector.session.tried_ways.clear()
         await self._limits.send_in_way(self._connector, self._limits.profiles.way)
 
@@ -359,7 +376,7 @@ class LimitEffects:
     async def _repeat_unanswered_rise(self) -> None:
         """Send a higher limit in the next way and then as before: a full car changes no form."""
         connector = self._connector
-        if self._clock.now_us() - connector.power_changed_at_us > DISAGREES_S * US_PER_S:
+        if self._clock.now_us() - connector.power_changed_at_us > DISAGREEMENT_MAX_S * US_PER_S:
             self._resting_w = connector.allowed_w
             await self._limits.test_way(connector, self._limits.profiles.way_of(connector))
 
@@ -375,28 +392,28 @@ class LimitEffects:
     async def _send_in_next_way(self, *, is_excess: bool) -> None:
         """Send the limit in a way that this session has not tried; without one, raise an alert."""
         connector = self._connector
-        if self._has_tried_all:
+        if self._search.has_tried_all:
             if is_excess or connector.state.withheld_since_us:
                 connector.session.limit_fault = EXCEEDS_LIMITS if is_excess else WITHHOLDS_POWER
             if not self._is_repeat_due:
                 return
 
         self._sent_at_us = self._clock.now_us()
-        self._exceeded_w = connector.allowed_w if is_excess else None
-        self._may_be_chance = self.is_start_delayed
+        self._search.exceeded_w = connector.allowed_w if is_excess else None
+        self._search.may_be_start_delay = self.is_start_delayed
         since_us = self._meter.transaction.excess_since_us or self._allowed_since_us
-        self._disagreed_since_us = self._disagreed_since_us or since_us
-        comparison, self._comparison = self._comparison, None
-        self._has_failed_again = comparison is not None
-        if comparison is not None:
-            await self._limits.send_in_way(connector, comparison.other)
-        elif self._has_tried_all:
+        self._search.disagreed_since_us = self._search.disagreed_since_us or since_us
+        retest, self._retest = self._retest, None
+        self._has_failed_retest = retest is not None
+        if retest is not None:
+            await self._limits.send_in_way(connector, retest.other)
+        elif self._search.has_tried_all:
             await self._send_again()
         else:
             self._station.log.warning(
                 "the station ignores its limit; sending it in another way", connector=self._name
             )
-            self._has_tried_all = not await self._limits.send_in_next_way(
+            self._search.has_tried_all = not await self._limits.send_in_next_way(
                 connector, is_excess=is_excess
             )
 
@@ -406,7 +423,7 @@ class LimitEffects:
         flows = self._does_power_flow
         if flows:
             connector.session.limit_fault = None
-        if self._exceeded_w is None:
+        if self._search.exceeded_w is None:
             is_tried = connector.session.trial_way is not None  # The start's limit had no effect.
             agrees = flows and (is_tried or self._meter.times.measured_s > self._start_limit_ends_s)
         else:  # A car that has stopped would end an excess, too.
@@ -414,39 +431,36 @@ class LimitEffects:
         if not agrees or connector.session.accepted_limit is None:
             return
 
-        is_same_limit = self._exceeded_w in {None, connector.allowed_w}
-        if self._is_lost_at_resume and is_same_limit:
+        is_same_limit = self._search.exceeded_w in {None, connector.allowed_w}
+        if self._search.is_lost_at_resume and is_same_limit:
             await self._quirks.learn(loses_limit_at_resume=True)
-        if self._may_be_chance and self._has_tried_all:
+        if self._search.may_be_start_delay and self._search.has_tried_all:
             await self._quirks.learn(delays_start=True)
         now_us = self._clock.now_us()
-        delay_s = min(DELAY_MAX_S, (now_us - (self._disagreed_since_us or now_us)) / US_PER_S)
-        self._exceeded_w = None
-        self._disagreed_since_us = 0
+        disagreed_us = now_us - (self._search.disagreed_since_us or now_us)
+        delay_s = min(DELAY_MAX_S, disagreed_us / US_PER_S)
+        self._search = _WaySearch()
         connector.session.limit_fault = None
-        self._is_lost_at_resume = False
-        self._may_be_chance = False
-        self._has_tried_all = False
         connector.session.tried_ways.clear()
 
         if not (is_same_limit and connector.session.trial_way):  # The station may only be late.
             self._limits.delay_s = max(self._limits.delay_s, delay_s)
         if is_same_limit:
-            await self._compare_ways(delay_s)
-        else:  # The new limit may have ended the excess, so the way gets no credit.
+            await self._retest_usual_way(delay_s)
+        else:  # The new limit may have ended the excess, so this way is not confirmed.
             self._limits.end_trial(connector)
-            self._has_failed_again = False
+            self._has_failed_retest = False
 
-    async def _compare_ways(self, delay_s: float) -> None:
+    async def _retest_usual_way(self, delay_s: float) -> None:
         """While the meter agrees, begin or end the second test of the usual way. [real s]"""
         connector = self._connector
         limits = self._limits
-        comparison = self._comparison
-        if comparison is not None:
-            lasted_s = (self._meter.current_value_at_us - comparison.began_at_us) / US_PER_S
-            if lasted_s > COMPARED_S + comparison.delay_s:
-                self._comparison = None
-                limits.delay_s = max(limits.delay_s, comparison.delay_s)
+        retest = self._retest
+        if retest is not None:
+            lasted_s = (self._meter.current_value_at_us - retest.began_at_us) / US_PER_S
+            if lasted_s > RETEST_S + retest.delay_s:
+                self._retest = None
+                limits.delay_s = max(limits.delay_s, retest.delay_s)
                 await limits.confirm_way(connector, is_tested=True)
             return
 
@@ -457,11 +471,11 @@ class LimitEffects:
         elif limits.has_room or connector.allowed_w >= connector.power_w_max:
             usual = limits.way_to_recheck  # A failure cannot overload the site now.
 
-        is_tested, self._has_failed_again = self._has_failed_again, False
+        is_tested, self._has_failed_retest = self._has_failed_retest, False
         if usual is not None and not is_tested:
             self._sent_at_us = self._clock.now_us()
             if await limits.test_way(connector, usual):
-                self._comparison = _Comparison(present, self._sent_at_us, delay_s)
+                self._retest = _UsualWayRetest(present, self._sent_at_us, delay_s)
                 return
             is_tested = await limits.send_in_way(connector, present)
         await limits.confirm_way(connector, is_tested=is_tested)
