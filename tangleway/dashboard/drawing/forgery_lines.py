@@ -47,8 +47,9 @@ def forgery_lines(model: Model, tx: Tx, signs: Signs) -> list[Line]:
         return [title, *((Span(f" {text}", Tone.WARN),) for text in texts)]
 
     amounts = (original.amount, original.forged_amount)
-    texts = tuple(map(money_in_sentence, amounts))
-    true, forged = texts if len(set(texts)) > 1 else map(exact, amounts)
+    true, forged = map(money_in_sentence, amounts)
+    if true == forged:  # Both are rounded to nothing.
+        true, forged = map(exact, amounts)
     columns = max(VALUE_COLUMNS, len(true) + 2)
     lines = [
         title,
