@@ -11,7 +11,6 @@ from tangleway.basics.whole_files import whole_file
 from tangleway.dashboard.run_files import CHANGES_SOCKET, STEERED_FILE
 from tangleway.dashboard.steering import Ability
 from tangleway.runtime.errors import PeerUnreachableError
-from tangleway.runtime.links import ask_agent_async
 
 ANSWER_TIMEOUT_S = 30.0
 """How long a runner may take to check a change: about a second with a large map. [s]"""
@@ -48,6 +47,8 @@ class RunSteering:
 
     async def change(self, row: Mapping[str, object]) -> None:
         """See `Steering`."""
+        from tangleway.runtime.links import ask_agent_async  # It loads structlog; viewers do not.
+
         if reason := self.refusal(Ability.CHANGE):
             raise InputError(reason)
         question = msgspec.json.encode(row)
