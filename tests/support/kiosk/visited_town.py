@@ -19,7 +19,7 @@ from parking_agent import ParkingPricing, TollPricing
 from scenarios.simulation.clock import SimulatedClock
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import KioskSettings
-from tangleway.kiosk.bank.setup import bank_payments, bank_sales
+from tangleway.kiosk.bank.setup import bank_books, bank_payments, bank_sales
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.desk import Desk, DeskAnswer, DeskRequest
 from tangleway.kiosk.kiosk import Kiosk
@@ -32,6 +32,7 @@ from tangleway.runtime import Refunds
 from tests.support.kiosk.memory_browser import HOST, ORIGIN, Browser
 from tests.support.kiosk.stripe_checkout import Checkout, checkout
 from tests.support.kiosk.town_kiosk import KilledError
+from tests.support.patience import beside
 from tests.support.town import memory_ledger, shops
 from tests.support.town.shopper import shopper
 from tests.support.town.shops import Settings, Shop, car_park, charger, gate, open_shop, tariff
@@ -66,6 +67,8 @@ class VisitedTown:
     cards: PrepaidCards
     ids: LinkedIds
     stripe: Checkout | None = None
+    watches_outlets = False
+    """Whether the site follows its cables and starts waiting cars by itself, as an agent does."""
 
     def __init__(
         self, town: Town, folder: Path, sellers: dict[str, Settings], details: dict[str, dict]
@@ -150,6 +153,8 @@ class VisitedTown:
         for name, settings in self._sellers.items() if with_sellers else ():
             shop = await self._selling.enter_async_context(open_shop(self.town, settings))
             self.shops[name] = shop
+            if name == "mill" and self.watches_outlets:
+                await self._selling.enter_async_context(beside(shop.backend.watch()))
             await shop.runtime.discovery.advertise(
                 endpoint=shop.desk.endpoint,
                 services=(SERVICES[name],),
@@ -167,7 +172,8 @@ class VisitedTown:
     @asynccontextmanager
     async def _kiosk(self) -> AsyncIterator[None]:
         sellers = tuple(self.shops)
-        stripe = self.stripe.settings(self._folder) if self.stripe else {}
+        data = self._folder.parent
+        stripe = self.stripe.settings(data) | {"data": str(data)} if self.stripe else {}
         settings = KioskSettings(
             card="", sellers=sellers, address=ORIGIN, up_to=80 * TOKEN, **stripe
         )
@@ -184,6 +190,7 @@ class VisitedTown:
                         buyer, payments or self.cards, sellers=sellers, up_to=settings.up_to
                     ) as self.kiosk,
                     bank_sales(self.kiosk, payments, runtime, secret=SECRET) as bank,
+                    bank_books(self.kiosk, payments, runtime, settings=settings),
                 ):
                     self._desk = Desk(self.cards, CardReaders(self.kiosk, self.ids), self.kiosk)
                     more = {"settings": settings, "secret": SECRET, "receipts": self._folder}
@@ -250,6 +257,8 @@ async def visited_town(
         "gate": {"classes": tolls},
     }
 
+    if has_bank:  # The bank's books look for the receipts in the kiosk's data.
+        (folder := folder / "receipts").mkdir()
     with patch.object(memory_ledger, "SUPPLY", FUNDS):
         town = _town_in_loops_time(began_us) if began_us else Town(speed=1.0)
     await town.grant("kiosk", FUNDS)
@@ -261,6 +270,7 @@ async def visited_town(
         if not began_us:
             await stack.enter_async_context(town.playing(10**7, step_s=0.5))
         visited = VisitedTown(town, folder, {name: settings[name] for name in sellers}, details)
+        visited.watches_outlets = bool(began_us)
         if has_bank:
             stripe = checkout(lambda: town.clock.now_us() / 1e6)
             visited.stripe = await stack.enter_async_context(stripe)
