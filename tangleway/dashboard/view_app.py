@@ -21,6 +21,9 @@ from tangleway.dashboard.viewer import OpeningViewer, Viewer
 WINDOWS_S = (60, 300, 900)
 """Ranges of the charts; the longest one shows all stored values. [s]"""
 
+TO_THE_END_S = 1_000_000
+"""A distance that reaches the end of every recording. [s]"""
+
 SHOWN_S = 10.0
 """How long the path of an exported file stays on the screen. [s]"""
 
@@ -44,7 +47,7 @@ class ViewApp(App[int]):
         Binding("right_square_bracket", "seek(1)", "1 s on", show=False),
         Binding("left_curly_bracket", "seek(-10)", "10 s back", show=False),
         Binding("right_curly_bracket", "seek(10)", "10 s on", show=False),
-        Binding("end,ctrl+end", "seek(1000000)", "To the end", show=False),
+        Binding("end,ctrl+end", f"seek({TO_THE_END_S})", "To the end", show=False),
         Binding("left_parenthesis", "hurry(-1)", "Slower", show=False),
         Binding("right_parenthesis", "hurry(1)", "Faster", show=False),
         Binding("t", "window", "Time", show=False),
@@ -113,7 +116,9 @@ class ViewApp(App[int]):
 
         If live data is frozen, moving forwards continues it.
         """
-        self._finish_seek(is_done=self.viewer.seek(seconds))
+        self._finish_seek(
+            is_done=self.viewer.seek(math.inf if seconds == TO_THE_END_S else seconds)
+        )
 
     def action_hurry(self, steps: int) -> None:
         """Play a recording faster, or slower."""

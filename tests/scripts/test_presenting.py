@@ -119,6 +119,8 @@ async def check_time_keys(talk):
         assert (talk.clock, talk.notice) == ("08:30", "08:30 mill asks 0.45 €")
         await talk.press(".")
         assert talk.viewer.shown.agents["mill"].price == 450_000
+        logged = next(it for it in talk.viewer.shown.log.lines if "mill asks 0.45" in it.text)
+        assert talk.viewer.shown.run.clock_at(logged.at_us) == "08:30:00"
         await talk.fill("g", *"0812")
         assert talk.viewer.shown.agents["mill"].price == 300_000
         assert "◆" in talk.app.query_one("#timeline", Painted).text()
@@ -257,6 +259,21 @@ async def test_change_in_the_past_plays_the_day_again_with_a_progress_bar():
     row = {"at_s": 15 * 60, "set": "mill", "price": "0.40"}
     with tw.start(CHANGED | {"change": [*CHANGED["change"], row]}) as written:
         assert steered == result_of(written)
+
+
+async def test_town_with_a_function_is_not_played_again_but_its_charts_have_the_past_load():
+    mill = SCENARIO["charger"][0] | {"control": lambda site: {}}
+    with tw.start(SCENARIO | {"charger": [mill]}) as town:
+        town.run_until("08:16")
+        async with watched(town) as talk:
+            assert town.time_s == 16 * 60
+            await talk.press("8", ".")
+            await talk.shows("kW at 08:00")
+            await talk.fill("g", *"8:05")
+            assert (talk.clock, talk.notice) == (
+                "08:16",
+                "the town was not recorded before 08:16: start it with record=FILE",
+            )
 
 
 async def test_load_on_the_screen_and_in_its_export_equals_the_results_power(day, tmp_path):

@@ -15,6 +15,9 @@ LONGEST_SCENARIO_S = 366 * 86_400
 DELAY_MAX_US = 2_000_000
 """A message that takes longer is late, or the clocks of agent and viewer differ. [µs]"""
 
+ROUNDING_S = 0.002
+"""Reported times are rounded, which must not turn 18:00 into 17:59. [simulated s]"""
+
 PROCESSES_KEPT = 2_100
 """Maximum number of processes shown; the largest scenario has this many."""
 
@@ -127,7 +130,7 @@ class ShownRun(msgspec.Struct, kw_only=True):
         else:
             earlier_s = (self.story_at_us - at_us) / US_PER_S * self.speed
             time_s = self.story_s - max(0, min(LONGEST_SCENARIO_S, earlier_s))
-        minutes, seconds = divmod(math.floor(time_s), 60)
+        minutes, seconds = divmod(math.floor(time_s + ROUNDING_S), 60)
         return f"{minutes // 60 % 24:02}:{minutes % 60:02}:{seconds:02}"
 
     def _scenario_s(self, at_us: int) -> float:

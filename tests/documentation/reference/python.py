@@ -21,7 +21,7 @@ ENTRY = re.compile(r"^    (\w+): (.*(?:\n     .*)*)", re.MULTILINE)
 
 HEADS = {"Args": ("argument", "meaning"), "Raises": ("error", "when")}
 
-INNER_METHODS = ("dashboard_model(", "outcome(", "seconds(")
+INNER_METHODS = ("dashboard_model(", "outcome(", "seconds(", "plan(", "watch(", "change_at(")
 """The methods of a town that only the command line and the dashboard use."""
 
 LEDGER_NAMES = """
