@@ -14,7 +14,7 @@ S_PER_DAY = 86_400
 _TIME = re.compile(r"(\d\d?)(?:[:.]?([0-5]\d)(?::([0-5]\d))?)?(?:\s+(?:on\s+)?day\s*(\d{1,3}))?")
 
 
-class Timeline(NamedTuple):
+class PlaybackPosition(NamedTuple):
     """Where a viewer is in its day."""
 
     clock: DayClock
@@ -77,7 +77,7 @@ class Playback(Protocol):
     """The app shows and removes them."""
 
     @property
-    def timeline(self) -> Timeline:
+    def timeline(self) -> PlaybackPosition:
         """The day, and the viewer's place in it."""
 
     @property

@@ -5,7 +5,7 @@ import asyncio
 from ledger_core.units import US_PER_S
 from tangleway.dashboard.model import Level, Model
 from tangleway.dashboard.model.figures import DayClock, TimeMark
-from tangleway.dashboard.playback import Notice, Timeline, mark_notice, sale_notice
+from tangleway.dashboard.playback import Notice, PlaybackPosition, mark_notice, sale_notice
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.recording_cursor import RecordingCursor
 from tangleway.dashboard.steering import RECORDED
@@ -62,11 +62,11 @@ class ReplayViewer:
         return state if self.shown.run.has_clock else f"{state} {place}"
 
     @property
-    def timeline(self) -> Timeline:
+    def timeline(self) -> PlaybackPosition:
         """See `Playback`."""
         clock = self._day_clock
         end_s = clock.time_s(self._recording.ended_us)
-        return Timeline(
+        return PlaybackPosition(
             clock=clock,
             begin_s=clock.time_s(self._recording.began_us),
             end_s=end_s,

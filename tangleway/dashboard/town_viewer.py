@@ -16,7 +16,7 @@ from tangleway.dashboard.errors import RecordingError
 from tangleway.dashboard.model import Model, advance
 from tangleway.dashboard.model.figures import DayClock, TimeMark
 from tangleway.dashboard.observed import AgentNews
-from tangleway.dashboard.playback import Notice, Timeline, mark_notice, sale_notice
+from tangleway.dashboard.playback import Notice, PlaybackPosition, mark_notice, sale_notice
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.recording_cursor import RecordingCursor
 from tangleway.dashboard.steering import Ability
@@ -190,7 +190,7 @@ class TownViewer:
         return pace if self._past is None else f"PAST {pace}"
 
     @property
-    def timeline(self) -> Timeline:
+    def timeline(self) -> PlaybackPosition:
         """See `Playback`."""
         town = self._town
         begins_s = self._plan.begins_s
@@ -206,7 +206,7 @@ class TownViewer:
             for at_s, name, text in self._plan.changes
             if at_s > town.time_s
         ]
-        return Timeline(
+        return PlaybackPosition(
             clock=self._day_clock,
             begin_s=begins_s,
             end_s=begins_s + end_s,

@@ -9,7 +9,7 @@ from tangleway.dashboard.drawing.canvas import Canvas
 from tangleway.dashboard.drawing.signs import Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.model.figures import DayClock
-from tangleway.dashboard.playback import Timeline
+from tangleway.dashboard.playback import PlaybackPosition
 
 MARKS = {"change": Sign("◆", "*", Tone.MARK), "fault": Sign("✗", "x", Tone.ERROR)}
 
@@ -57,12 +57,12 @@ class TimeAxis(NamedTuple):
             yield self.column_at(time_s), self.clock.text(time_s)
 
 
-def axis_of(timeline: Timeline, columns: int) -> TimeAxis:
+def axis_of(timeline: PlaybackPosition, columns: int) -> TimeAxis:
     """Return the axis between the two margins of a timeline of this width."""
     return TimeAxis(timeline.clock, timeline.begin_s, timeline.end_s, max(1, columns - 2 * MARGIN))
 
 
-def timeline_lines(timeline: Timeline, signs: Signs, *, columns: int) -> list[Line]:
+def timeline_lines(timeline: PlaybackPosition, signs: Signs, *, columns: int) -> list[Line]:
     """Return the line of the day, and its times below. A long wait shows its progress instead."""
     clock = timeline.clock
     axis = axis_of(timeline, columns)
@@ -91,7 +91,7 @@ def timeline_lines(timeline: Timeline, signs: Signs, *, columns: int) -> list[Li
     return lines
 
 
-def _progress_line(timeline: Timeline, signs: Signs, *, columns: int) -> Line:
+def _progress_line(timeline: PlaybackPosition, signs: Signs, *, columns: int) -> Line:
     if timeline.trip is None:
         return ()
     from_s, goal_s = timeline.trip

@@ -4,7 +4,7 @@ from textual import events
 
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.timeline import MARGIN, axis_of, timeline_lines
-from tangleway.dashboard.playback import Timeline
+from tangleway.dashboard.playback import PlaybackPosition
 from tangleway.dashboard.widgets.painted import Painted
 
 
@@ -13,9 +13,9 @@ class TimelineBar(Painted):
 
     def __init__(self) -> None:
         super().__init__(id="timeline")
-        self._timeline: Timeline | None = None
+        self._timeline: PlaybackPosition | None = None
 
-    def update_content(self, timeline: Timeline | None, signs: Signs) -> None:
+    def update_content(self, timeline: PlaybackPosition | None, signs: Signs) -> None:
         """Show a timeline."""
         self._timeline = timeline
         self.display = timeline is not None

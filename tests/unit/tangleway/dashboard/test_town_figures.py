@@ -6,7 +6,7 @@ from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.drawing.figure_rows import figure_rows
 from tangleway.dashboard.model import advance, take
 from tangleway.dashboard.model.figures import QUARTER_S, QUARTERS_KEPT, DayClock, TownFigures
-from tangleway.dashboard.playback import Timeline
+from tangleway.dashboard.playback import PlaybackPosition
 from tests.support.dashboard.received import BEGIN_US, at, model_of, news
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
@@ -74,6 +74,6 @@ def test_only_the_latest_two_days_are_kept():
     ],
 )
 def test_typed_time_is_the_nearest_one_on_the_timeline(now_h, text, hours):
-    timeline = Timeline(DayClock(0, 60), 6 * 3_600, 31 * 3_600, 0, now_h * 3_600, ())
+    timeline = PlaybackPosition(DayClock(0, 60), 6 * 3_600, 31 * 3_600, 0, now_h * 3_600, ())
 
     assert timeline.time_in(text) == (hours and hours * 3_600)
