@@ -230,7 +230,7 @@ class TipPool:
 
     def _second_recent(self, first: _Tip) -> _Tip | None:
         """Return the latest record except `first`, if possible from a different issuer."""
-        latest = None
+        latest: _Tip | None = None
         for tip in reversed(self._recent):
             if tip.id != first.id:
                 if tip.issuer != first.issuer:
