@@ -36,8 +36,7 @@ async def test_a_visitor_charges_in_two_taps(mill: Mill, tmp_path: Path) -> None
         code = await new_card(settings)
         await page.open(f"{settings.address}/at/mill/2", **PHONE)
         shown = await text_of(page)
-        assert shown.startswith("0.40 a kWh")
-        assert "mill, outlet 2" in shown
+        assert shown.startswith("Mill, outlet 2\n0.40 a kWh")
         assert await page.run("document.documentElement.scrollWidth") == PHONE["width"]
         await page.run(f"document.querySelector('[name=code]').value = '{code.lower()}'")
         await tap(page, "button")
