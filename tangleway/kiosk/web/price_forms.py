@@ -18,7 +18,7 @@ from tangleway.kiosk.web.coming_day import coming_day, ready_choices
 from tangleway.kiosk.web.forms import Seal
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.price_texts import price_texts, texts_beside_totals
-from tangleway.kiosk.web.stay_sign import Arrival, sign_of
+from tangleway.kiosk.web.stay_sign import StayStart, sign_of
 from tangleway.negotiation import Service, Usage
 from tangleway.negotiation.terms import PERCENT
 
@@ -140,9 +140,9 @@ class PriceForms:
             "bank": bank,
         }
 
-    def _arrival(self, quote: ShownPrice) -> Arrival | None:
+    def _arrival(self, quote: ShownPrice) -> StayStart | None:
         """Return when a sign's stay begins; None on a faster clock, which has no time of day."""
-        return Arrival(quote.shown_us, quote.zone) if self._kiosk.clock.speed == 1 else None
+        return StayStart(quote.shown_us, quote.zone) if self._kiosk.clock.speed == 1 else None
 
     def _bank_form(self, quote: ShownPrice, phone: str, payers: Iterable[str]) -> BankForm | None:
         """Return the values of the form for bank cards; None if none is taken, or needed."""

@@ -17,7 +17,7 @@ ROUND_LENGTH_S = 5 * S_PER_MINUTE
 """Signs name lengths that are multiples of this. Any other one ends at a time of day. [s]"""
 
 
-class Arrival(NamedTuple):
+class StayStart(NamedTuple):
     """When a stay begins."""
 
     at_us: int
@@ -43,7 +43,7 @@ class PriceSign(NamedTuple):
 
 @lru_cache  # Visitors share a price for some seconds.
 def sign_of(
-    tariff: Tariff, words: Wording, *, is_whole: bool, arrival: Arrival | None = None
+    tariff: Tariff, words: Wording, *, is_whole: bool, arrival: StayStart | None = None
 ) -> PriceSign | None:
     """Return the sign for a tariff; None if it has the same prices for any length of stay.
 
@@ -84,7 +84,7 @@ def _runs_at(element: Element, length_s: int) -> bool:
     return element.kind is ElementKind.TIME and element.begins_s <= length_s < element.ends_s
 
 
-def _row(total: Total, words: Wording, arrival: Arrival | None) -> Row:
+def _row(total: Total, words: Wording, arrival: StayStart | None) -> Row:
     length = words.gettext("up to %(time)s", time=words.duration(total.length_s))
     if arrival is not None and total.length_s % ROUND_LENGTH_S:
         # The length is rounded down to minutes, so its price ends within the following minute.

@@ -9,7 +9,7 @@ from ledger_core import Currency
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.layout import UPDATE_HEADER
 from tangleway.kiosk.web.place_names import PlaceNames
-from tangleway.kiosk.web.stay_sign import Arrival, sign_of
+from tangleway.kiosk.web.stay_sign import StayStart, sign_of
 from tangleway.negotiation import Element, ElementKind, Tariff
 from tests.support.kiosk.visited_town import visited_town
 
@@ -31,7 +31,7 @@ def test_price_that_ends_at_a_time_of_day_names_that_time():
     next_day_s = 22 * 3_600 + 46 * 60 + 40
     starts_s = (0, 3_600, next_day_s)
     fees = tuple(Element(kind=ElementKind.FLAT, price=10**6, from_s=each) for each in starts_s)
-    at = Arrival(int(arrival.timestamp()) * 10**6, dt.UTC)
+    at = StayStart(int(arrival.timestamp()) * 10**6, dt.UTC)
     sign = sign_of(Tariff(elements=fees), GERMAN, is_whole=False, arrival=at)
     assert [row.length for row in sign.rows] == ["bis 1 h", "bis 08:40 Uhr", "bis 24 h"]
 
