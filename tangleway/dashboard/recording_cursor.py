@@ -1,7 +1,7 @@
 """A position in a recording, with the model of that moment."""
 
 from tangleway.dashboard.model import advance, take
-from tangleway.dashboard.observed import AgentNews
+from tangleway.dashboard.observed import AgentNews, Observation
 from tangleway.dashboard.playback import begins_sale
 from tangleway.dashboard.recording import Recording
 
@@ -16,6 +16,7 @@ class RecordingCursor:
     def __init__(self, recording: Recording, *, at_us: int) -> None:
         self.recording = recording
         self._acknowledged: set[str] = set()
+        self._next: Observation | None = None
         self.at_us = max(recording.began_us, min(recording.ended_us, at_us))
         self._load_state(self.at_us)
         self.move_to(at_us)

@@ -5,6 +5,7 @@ figures. The dashboard draws into memory, and all times are processor time.
 """
 
 import asyncio
+import inspect
 import json
 import math
 import random
@@ -84,7 +85,7 @@ def run(options: Options) -> list[Result]:
 class TimedTownApp(TownApp):
     """A dashboard that notes when it has painted another screen."""
 
-    CSS_PATH = Path(sys.modules[TownApp.__module__].__file__ or "").with_name("dashboard.tcss")
+    CSS_PATH = str(Path(inspect.getfile(TownApp)).with_name("dashboard.tcss"))
 
     def __init__(self, viewer: TownViewer) -> None:
         super().__init__(viewer)
@@ -117,7 +118,7 @@ def _type_keys(app: TimedTownApp, town: Town, loop: asyncio.AbstractEventLoop) -
             key = next(keys)
             app.answered.clear()
             loop.call_soon_threadsafe(app.post_message, Key(key, key))
-            while app.is_running and not app.answered.wait(1):
+            while not app.answered.wait(1) and not loop.is_closed() and app.return_code is None:
                 continue
             waits_s.append(app.answered_s - pressed_s)
             due_s = app.answered_s + chance.uniform(*KEY_EVERY_S)
