@@ -37,10 +37,10 @@ IDLE_S = 0.04
 SLICE_S = 0.016
 """How long the town computes before the screen gets its turn. [real s]"""
 
-KEY_S = 0.05
-"""How long a busy town rests after a key, so that the answer is painted first. [real s]"""
+KEY_S = 0.15
+"""The longest that a busy town rests after a key, so that the answer is painted first. [real s]"""
 
-STRIDE_S = (1.0, 30.0)
+STRIDE_S = (1.0, 15.0)
 """The least and the most that the town runs between two looks at the real clock. [simulated s]"""
 
 SAME_S = 1e-3
@@ -160,7 +160,8 @@ class TownViewer:
         self._awaited: Literal["sale", "mark"] | None = None
         self._stride_s = STRIDE_S[0]
         self._rests_until_s = 0.0
-        self._is_behind = False
+        self.is_behind = False
+        """Whether the town computes all the time."""
         self._warnings_told = len(town.warnings)
         self._past: RecordingCursor | None = None
         self._past_s = 0.0
@@ -186,7 +187,7 @@ class TownViewer:
         elif math.isinf(self.speed):
             pace = "FULL SPEED"
         else:
-            pace = f"x{self.speed:g}{' BEHIND' if self._is_behind else ''}"
+            pace = f"x{self.speed:g}{' BEHIND' if self.is_behind else ''}"
         return pace if self._past is None else f"PAST {pace}"
 
     @property
@@ -237,8 +238,12 @@ class TownViewer:
 
     def give_way(self) -> None:
         """Let a town that computes all the time rest for a moment, because a key was pressed."""
-        if self._is_behind:
+        if self.is_behind:
             self._rests_until_s = physics_s(self._clock) + KEY_S
+
+    def go_on(self) -> None:
+        """End that rest, because a picture has been painted."""
+        self._rests_until_s = 0.0
 
     def acknowledge(self, name: str | None) -> int:
         """Clear evidence of a wrong ledger; return how many alerts that has ended."""
@@ -328,7 +333,7 @@ class TownViewer:
                 before_s = now_s
                 if not self.is_held and now_s >= self._rests_until_s:
                     self._play_slice(until_s=now_s + SLICE_S)
-                is_busy = self._is_behind and not self.is_held
+                is_busy = self.is_behind and not self.is_held
                 await self._clock.sleep(SLICE_S / 16 if is_busy else IDLE_S)
         finally:
             self._leave_past()
@@ -359,7 +364,7 @@ class TownViewer:
             self._move_to(min(self._goal_s, self._now_s + self._stride_s))
             factor = 2 if physics_s(self._clock) - began_s < SLICE_S / 3 else 1 / 3
             self._stride_s = max(shortest_s, min(longest_s, self._stride_s * factor))
-        self._is_behind = self._has_work
+        self.is_behind = self._has_work
 
         has_arrived = had_work and not (self._is_playing or self._has_work)
         if self._town.has_ended and not self._is_finished:

@@ -3,6 +3,7 @@
 import gc
 import os
 import signal
+import time
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -19,6 +20,10 @@ from tangleway.dashboard.town_viewer import TownViewer
 
 INTERRUPTED = SIGNALLED + signal.SIGINT
 """The window's exit code after Ctrl+C."""
+
+BUSY_UPDATE_S = 0.75
+"""While the town computes all the time, the screen is updated only after so much processor time,
+so that drawing slows it down little. [s]"""
 
 NEVER = 2**30
 """A threshold that the garbage collector does not reach."""
@@ -49,6 +54,7 @@ class TownApp(DashboardApp):
     ) -> None:
         super().__init__(viewer, state=state, ascii=ascii, theme=theme)
         self._town_viewer = viewer
+        self._updated_s = 0.0
         viewer.on_arrival = self._show_new_data
 
     @property
@@ -61,6 +67,18 @@ class TownApp(DashboardApp):
         if isinstance(event, Key | MouseDown):
             self._town_viewer.give_way()
         await super().on_event(event)
+
+    def post_display_hook(self) -> None:
+        """Let the town compute again."""
+        self._town_viewer.go_on()
+
+    def update_content(self) -> None:
+        """Update the visible parts, less often while the town is busy."""
+        now_s = time.process_time()
+        is_busy = self._town_viewer.is_behind and not self._town_viewer.is_held
+        if not is_busy or now_s - self._updated_s >= BUSY_UPDATE_S:
+            self._updated_s = now_s
+            super().update_content()
 
     def action_interrupt(self) -> None:
         """Close the dashboard, and stop the program that has opened it."""
