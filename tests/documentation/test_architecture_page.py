@@ -13,7 +13,7 @@ NEW_CODE = CONTRIBUTING.split("### Where new code goes\n")[1].partition("\n#")[0
 
 @pytest.mark.parametrize(
     ("tour", "length"),
-    [("A charge", 9), ("A parking session", 9), ("A toll", 7), ("A simulation", 8)],
+    [("A charge", 9), ("A parking session", 9), ("A toll", 7), ("A simulation", 9)],
 )
 def test_code_tour_mentions_only_identifiers_that_exist_in_the_named_files(tour, length):
     section = PAGE.partition(f"### {tour}\n")[2].partition("\n#")[0]
