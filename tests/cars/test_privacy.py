@@ -163,8 +163,8 @@ async def test_outsiders_learn_no_account_name_or_sum_during_a_day_of_ten_cars(r
     statuses, messages, metrics = [], [], []
     create = SellerStatus.__init__
 
-    def remember(self, *arguments):
-        create(self, *arguments)
+    def remember(self, *arguments, **options):
+        create(self, *arguments, **options)
         statuses.append(self)
 
     async def read_metrics():
