@@ -125,6 +125,9 @@ def play(plan, say=lambda *_: None):
 
 
 class NightStage(Stage):
+    stores_sales = True
+    """Only then are sales restored before their devices are back, as in the product."""
+
     async def play(self):
         plan, clock = self.plan, self.site.clock
         begins_us = (MIDNIGHT_S + plan.begins_h * 3_600 + story_s()) * 1e6

@@ -30,10 +30,10 @@ def played_rightly(plan):
     ("driver", "with_kiosk"), slow_after(1, [("ocpp16", True), ("ocpp201", False)])
 )
 def test_two_waiting_cars_keep_their_plans_across_a_restart(driver, with_kiosk):
-    """Their stations find the restarted site only after it has restored their sales."""
-    troubles = [Trouble("link down", outlet, 70, 70) for outlet in (1, 2)]
-    troubles.append(Trouble("site restart", 1, 70, 10, with_kiosk))
-    plan = site(waits(1), waits(2), for_s=310, driver=driver, begins_h=16, troubles=troubles)
+    restart = [Trouble("site restart", 1, 70, 5, with_kiosk)]
+    plan = site(
+        waits(1), waits(2), for_s=250, outlets=4, driver=driver, begins_h=16, troubles=restart
+    )
     assert played_rightly(plan)[-1].start_s == plan.at_s(22)
 
 
