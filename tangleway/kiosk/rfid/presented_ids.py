@@ -5,6 +5,7 @@ station has started for it, or else for the station's only cable that waits for 
 waits, a card can be a second driver's, at the station's only outlet with a car in doubt.
 """
 
+from collections.abc import Collection
 from contextlib import suppress
 from enum import StrEnum
 from typing import Annotated, Self
@@ -103,7 +104,9 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
         return 0 if before_s is None else self.read_us - before_s * US_PER_S
 
 
-async def price_after_gap(kiosk: Kiosk, presented: PresentedId, id_hash: str) -> ShownPrice | None:
+async def price_after_gap(
+    kiosk: Kiosk, presented: PresentedId, payers: Collection[str]
+) -> ShownPrice | None:
     """Return the price for a second driver's card; None if the tap may be meant for another car."""
     seller = presented.seller
     if presented.is_car or presented.has_started or presented.has_other_connectors:
@@ -113,17 +116,16 @@ async def price_after_gap(kiosk: Kiosk, presented: PresentedId, id_hash: str) ->
         return None
 
     others = set(presented.station) - set(in_doubt)
-    if any(  # Drivers also tap after they have unplugged.
-        sale.quote.seller == seller
-        and sale.quote.place in others
-        and (sale.ended_us or presented.read_us) > presented.read_us - LEFT_US
-        for sale in kiosk.sales.charges_of(id_hash)
-    ):
+    since_us = presented.read_us - LEFT_US  # Drivers also tap after they have unplugged.
+    own = kiosk.sales.latest_at(seller, payers=payers, numbers=(), since_us=since_us)
+    if any(sale.quote.place in others for sale in own):
         return None
-    has_free_outlet = any(kiosk.sale_at(seller, each) is None for each in others)
-    takes_over_us = presented.read_us + (CARD_FIRST_US if has_free_outlet else 0)
+    free = tuple(each for each in sorted(others) if kiosk.sale_at(seller, each) is None)
+    takes_over_us = presented.read_us + (CARD_FIRST_US if free else 0)
     price = await _price_at(kiosk, presented, in_doubt[0])
-    return msgspec.structs.replace(price, by_cable=True, takes_over_us=takes_over_us)
+    return msgspec.structs.replace(
+        price, by_cable=True, takes_over_us=takes_over_us, free_outlets=free
+    )
 
 
 async def price_for_waiting_car(kiosk: Kiosk, presented: PresentedId) -> ShownPrice:

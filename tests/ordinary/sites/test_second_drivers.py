@@ -159,16 +159,21 @@ def test_outlet_is_in_use_if_the_device_has_proved_its_car():
     play(steps, "keba")
 
 
+async def stranger_in_doubt(at):
+    at.plug_in()
+    await at.pay(first := await new_driver(at))
+    await wait(60)
+    await at.trouble("fault", 60)
+    await wait(60)
+    return first
+
+
 @pytest.mark.parametrize(
     ("neighbour", "pays_at"), [(None, 1), ("free", 1), ("plugged in next", 2)], ids=str
 )
 def test_second_drivers_badge_pays_unless_a_cable_follows_at_the_free_outlet(neighbour, pays_at):
     async def steps(at):
-        at.plug_in()
-        await at.pay(first := await new_driver(at))
-        await wait(60)
-        await at.trouble("fault", 60)
-        await wait(60)
+        first = await stranger_in_doubt(at)
         at.bay.station.tap(pays_at, BADGE)
         await wait(20)
         if pays_at == 2:
@@ -183,4 +188,27 @@ def test_second_drivers_badge_pays_unless_a_cable_follows_at_the_free_outlet(nei
         assert await spent_by(at, at.person) > 0.05
 
     devices = {1: Device()} | ({2: Device(is_second=True)} if neighbour else {})
+    play(steps, "ocpp16", "card", plan=Plan("ocpp16", 16, 32, devices, sample_s=60))
+
+
+@pytest.mark.parametrize("own_car", ["comes late", "has left"])
+def test_badge_that_is_meant_for_the_other_outlet_does_not_pay_for_a_car_in_doubt(own_car):
+    async def steps(at):
+        first = await stranger_in_doubt(at)
+        if own_car == "has left":
+            at.bays[2].plug_in(Stay(2, 0))
+            await at.person.scan(f"/at/{at.site.name}/2")
+            await at.person.pay(takes_s=1)
+            await wait(30)
+            at.bays[2].unplug()
+            await wait(30)
+        at.bay.station.tap(2, BADGE)
+        await wait(150)  # The station has forgotten the tap by then.
+        if own_car == "comes late":
+            at.bays[2].plug_in(Stay(2, 0))
+        await wait(70)
+        assert "you pay nothing more" not in await first.phone.open()
+        assert at.power_w
+
+    devices = {1: Device(), 2: Device(is_second=True)}
     play(steps, "ocpp16", "card", plan=Plan("ocpp16", 16, 32, devices, sample_s=60))
