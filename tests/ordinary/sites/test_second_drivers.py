@@ -61,7 +61,9 @@ def test_first_drivers_stop_does_not_end_the_charge_of_a_driver_who_has_paid_aft
         await fault
         await wait(30)
 
-        await at.pay(second := await new_driver(at))
+        await (second := await new_driver(at)).scan(f"/at/{at.site.name}/1")
+        assert "Pay only if its car has left" in second.phone.text
+        await second.pay(takes_s=5)
         await wait(120)
         assert "you pay nothing more" in await at.page()
         await at.stop()
