@@ -32,6 +32,11 @@ from .sellers import (
     SOLD_BY as SOLD_BY,
     find_sellers as find_sellers,
 )
+from .stay_queries import (
+    StayAnswer as StayAnswer,
+    StayQuery as StayQuery,
+    query_stay as query_stay,
+)
 from .trip_accounts import (
     TripAccounts as TripAccounts,
     trip_account_group as trip_account_group,

@@ -26,7 +26,10 @@ from tangleway.buying import (
     PurchaseOrder,
     SellerNameError,
     SellerUnavailableError,
+    StayAnswer,
+    StayQuery,
     follow_seller,
+    query_stay,
 )
 from tangleway.kiosk.errors import KioskEmptyError
 from tangleway.kiosk.offers.named_sums import way_out_sum
@@ -36,8 +39,8 @@ from tangleway.kiosk.offers.quotes import FORM_US, LEAVE_WITHIN_S, ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.negotiation import (
     DIALOGUE_SIZE,
-    PAID_LATER,
     PLACE_LENGTH_MAX,
+    UNKNOWN_STAY,
     CarDetails,
     Cause,
     Element,
@@ -113,6 +116,13 @@ STATUS_BY_ENDING = {
     Ending.EXIT_IS_FREE: PromiseStatus.ENDED,
 }
 """The statuses that a car park reports without an offer."""
+
+_STATUS_BY_ANSWER = {
+    StayAnswer.LEAVES_ON_PROMISE: PromiseStatus.LEAVING,
+    StayAnswer.PAYMENT_DUE: PromiseStatus.DUE,
+    StayAnswer.PAYMENT_DUE_MAY_BE_INSIDE: PromiseStatus.IN_DOUBT,
+    StayAnswer.NOTHING_DUE: PromiseStatus.ENDED,
+}
 
 
 class CableReport(NamedTuple):
@@ -346,14 +356,25 @@ class SellerOffers:
         Raises:
             UnavailableError: The car park is offline.
         """
-        # A request without a time would mean that the driver asks for the exit.
-        order = self.order(way_out.seller, PAID_LATER, time_s=WAY_OUT_S, at_most=None)
-        try:
-            offer = await self._buyer.price(order, stay=bytes.fromhex(way_out.stay))
-        except OfferRefusedError as error:
-            return STATUS_BY_ENDING.get(error.why, PromiseStatus.UNKNOWN)
-        await self._buyer.decline(offer, only_asked("the kiosk has only asked"))
-        return PromiseStatus.DUE if offer.may_have_left_us is None else PromiseStatus.IN_DOUBT
+        answer = await self.query(way_out.seller, StayQuery.PROMISE_STATUS, stay=way_out.stay)
+        return _STATUS_BY_ANSWER.get(answer, PromiseStatus.UNKNOWN)
+
+    async def query(
+        self,
+        seller: str,
+        query: StayQuery,
+        *,
+        stay: str = UNKNOWN_STAY.hex(),
+        buyer: CardBuyer | None = None,
+    ) -> StayAnswer:
+        """Send a query to a car park; see `query_stay`. The answer is not cached.
+
+        Args:
+            buyer: The account that asks; None for the kiosk's own.
+        """
+        return await query_stay(
+            buyer or self._buyer, self._sellers[seller], query, stay=bytes.fromhex(stay)
+        )
 
     async def sells_lost_tickets(self, seller: str) -> bool:
         """See `Kiosk.sells_lost_tickets`."""
