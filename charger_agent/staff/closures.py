@@ -45,7 +45,7 @@ class Closures:
     """Closes and opens the outlets of one site."""
 
     def __init__(self, seller: ChargingSeller, journal: SqlJournal, clock: Clock) -> None:
-        self._backend = seller
+        self._seller = seller
         self._journal = journal
         self._clock = clock
         self._stations = stations_of(seller.drivers)
@@ -59,7 +59,7 @@ class Closures:
         rows = await self._rows()
         sales = await self._journal.open_dialogues() if rows else []
         for name, is_closed, note in rows:
-            if (outlet := self._backend.site.outlets.get(name)) is not None:
+            if (outlet := self._seller.site.outlets.get(name)) is not None:
                 outlet.interrupted = {
                     bytes.fromhex(each.dialogue)
                     for each in sales
@@ -75,7 +75,7 @@ class Closures:
     async def _follow_sockets(self) -> None:
         """Keep a closed socket closed under the new name that an edit has given it."""
         for name, is_closed, note in await self._rows():
-            for other in self._backend.changes.new_names(name) if is_closed else ():
+            for other in self._seller.changes.new_names(name) if is_closed else ():
                 await self._save(other, is_closed=True, note=note)
 
     async def run(self) -> None:
@@ -84,7 +84,7 @@ class Closures:
             await self._clock.sleep(RETRY_INTERVAL_S)
             for name in sorted(self._untold):
                 async with self._locks[name]:
-                    is_closed = self._backend.site.outlets[name].is_closed
+                    is_closed = self._seller.site.outlets[name].is_closed
                     with contextlib.suppress(TanglewayError):
                         await self._notify_station(name, is_closed=is_closed)
 
@@ -101,20 +101,20 @@ class Closures:
 
     async def resume(self, name: str) -> str | None:
         """Open an outlet; return the result of `_notify_station`."""
-        outlet = self._backend.site.outlets[name]
+        outlet = self._seller.site.outlets[name]
         async with self._locks[name]:
             was_closed = outlet.is_closed
             await self._save(name, is_closed=False, note="")
             self._untold.add(name)
             answer = await self._notify_station(name, is_closed=False)
             outlet.set_closed(False)
-            self._backend.power.suspicions.forget(name)
+            self._seller.power.suspicions.forget(name)
         if was_closed and answer and answer.startswith("Accepted"):
             outlet.repair()  # Its fault was the station's report that it is out of service.
         return answer
 
     def _apply(self, name: str, *, is_closed: bool, note: str) -> None:
-        self._backend.site.outlets[name].set_closed(is_closed)
+        self._seller.site.outlets[name].set_closed(is_closed)
         self._notes[name] = note
         self._untold.add(name)
 
@@ -122,7 +122,7 @@ class Closures:
         """Return the station's answer: None if it is silent, and empty if none was asked."""
         answer = ""
         if (station := self._stations.get(name)) is not None:
-            if is_closed and self._backend.site.outlets[name].dialogue:
+            if is_closed and self._seller.site.outlets[name].dialogue:
                 return ""  # Some stations would end the running transaction.
             try:
                 answer = await station.set_available(is_available=not is_closed)

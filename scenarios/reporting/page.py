@@ -157,15 +157,15 @@ def _key_numbers(picture: Picture) -> str:
     rows = [session.row for session in picture.sessions]
     settled = sum(row.state == "settled" for row in rows)
     energy_wh = sum(row.delivered.quantity for row in rows if row.delivered.unit == "Wh")
-    faulted = sum(moment.kind != "alarm" for moment in picture.moments)
-    alarms = len(picture.moments) - faulted
+    faults = sum(moment.kind != "alarm" for moment in picture.moments)
+    alarms = len(picture.moments) - faults
 
     tiles = (
         ("sessions settled", f"{settled:,}", f"of {len(rows):,}"),
         ("paid", f"{earnings(rows).total() / TOKEN:,.2f}", currency_in_use().unit),
         ("energy", f"{energy_wh / WH_PER_KWH:,.1f}", "kWh"),
         ("on the ledger", f"{len(picture.records_us):,}", "transactions"),
-        ("faults", f"{faulted:,}", ""),
+        ("faults", f"{faults:,}", ""),
         ("alarms", f"{alarms:,}", ""),
     )
     return tiles_html(tiles)

@@ -97,12 +97,12 @@ COUNTS = priced(Service.DATA, "publisher", ElementKind.MESSAGES, 10 * COUNT_PRIC
 
 async def charge(town: Town, script: Script) -> str | None:
     """A car wants energy, and to drive home; an honest seller is there as well."""
-    charge_request = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH), Drive(to="home")))
-    charge_request = msgspec.structs.replace(charge_request, policy="cheapest")
+    car_settings = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH), Drive(to="home")))
+    car_settings = msgspec.structs.replace(car_settings, policy="cheapest")
     async with (
         any_seller(town, "honest", ENERGY, Script(), position_m=MILL) as honest,
         any_seller(town, "crook", ENERGY, script, position_m=MILL) as crook,
-        troubled(town, charge_request, "vehicle", script) as life,
+        troubled(town, car_settings, "vehicle", script) as life,
     ):
         is_served = await happens(
             lambda: honest.has_sold.is_set() or has_charged(town) or life.done(), within_s=SERVED_S
@@ -194,7 +194,7 @@ def most_due(seller: AnySeller) -> float:
 
 async def crowd(town: Town, script: Script) -> str | None:
     """One hand has more sellers near by than are asked at a time; an honest one is behind them."""
-    charge_request = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),))
+    car_settings = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),))
     async with AsyncExitStack() as stack:
         for module in (bargaining, market_sellers):
             stack.enter_context(mock.patch.object(module, "SELLERS_ASKED_MAX", ASKED))
@@ -207,7 +207,7 @@ async def crowd(town: Town, script: Script) -> str | None:
             )
             for number in range(ASKED + 1)
         ]
-        life = await stack.enter_async_context(troubled(town, charge_request, "vehicle", script))
+        life = await stack.enter_async_context(troubled(town, car_settings, "vehicle", script))
 
         def is_served() -> bool:
             return any(each.has_sold.is_set() for each in (honest, *crooks))
@@ -219,10 +219,10 @@ async def crowd(town: Town, script: Script) -> str | None:
 async def market(town: Town, script: Script) -> str | None:
     """A car charges four times among many sellers, each of which may cheat in a way of its own."""
     charges = (Charge(budget=BUDGET, energy_wh=NEED_WH),) * CHARGES
-    charge_request = car(
+    car_settings = car(
         itinerary=(*charges, Drive(to="home")), purse=SpendingLimits(daily_loss_max=LOSS_MAX)
     )
-    charge_request = msgspec.structs.replace(charge_request, policy="cheapest")
+    car_settings = msgspec.structs.replace(car_settings, policy="cheapest")
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(
             any_seller(town, "honest", ENERGY, Script(), position_m=MILL)
@@ -233,7 +233,7 @@ async def market(town: Town, script: Script) -> str | None:
             )
             for name in (f"crook-{number:02}" for number in range(CROOKS))
         ]
-        life = await stack.enter_async_context(troubled(town, charge_request, "vehicle", script))
+        life = await stack.enter_async_context(troubled(town, car_settings, "vehicle", script))
         is_done, before_wh, until_s = False, -SLOW_WH, 0
         while not is_done and charged_wh(town) >= before_wh + SLOW_WH:  # However slowly.
             before_wh, until_s = charged_wh(town), until_s + SERVED_S
@@ -253,12 +253,12 @@ async def market(town: Town, script: Script) -> str | None:
 
 async def toll(town: Town, script: Script) -> str | None:
     """A car comes to a gate; there is a longer way without one."""
-    charge_request = car(
+    car_settings = car(
         place="square", itinerary=(Drive(to="far"),), purse=SpendingLimits(toll_max=TOLL_MAX)
     )
     async with (
         any_seller(town, "crook", CROSSING, script, position_m=GATE_M, agent="gate") as crook,
-        troubled(town, charge_request, "vehicle", script) as life,
+        troubled(town, car_settings, "vehicle", script) as life,
     ):
         has_arrived = await happens(life.done, within_s=SERVED_S)
         before = paid_to(town, "crook")
@@ -277,7 +277,7 @@ async def false_gate(town: Town, script: Script) -> str | None:
     (gate,) = ROADS.gates
     key = key_of("gate").public_key.hex() if has_key else ""
     roads = msgspec.structs.replace(ROADS, gates=(msgspec.structs.replace(gate, key=key),))
-    charge_request = car(
+    car_settings = car(
         place="square",
         itinerary=(Drive(to="far"),),
         purse=SpendingLimits(toll_max=TOLL_MAX),
@@ -288,7 +288,7 @@ async def false_gate(town: Town, script: Script) -> str | None:
     async with (
         any_seller(town, "gate", CROSSING, Script(), position_m=GATE_M),
         any_seller(town, "crook", CROSSING, script, position_m=at_m, agent=name),
-        troubled(town, charge_request, "vehicle", script) as life,
+        troubled(town, car_settings, "vehicle", script) as life,
     ):
         has_arrived = await happens(life.done, within_s=SERVED_S)
     if paid := paid_to(town, "crook"):
@@ -318,10 +318,10 @@ async def bay_data(town: Town, script: Script) -> str | None:
 
 async def park(town: Town, script: Script) -> str | None:
     """A car parks for an hour, and has to get out and pay, once."""
-    charge_request = car(itinerary=(Park(budget=2 * STAY, duration_s=STAY_S), Drive(to="home")))
+    car_settings = car(itinerary=(Park(budget=2 * STAY, duration_s=STAY_S), Drive(to="home")))
     async with (
         any_seller(town, "crook", BAY, script) as crook,
-        troubled(town, charge_request, "vehicle", script) as life,
+        troubled(town, car_settings, "vehicle", script) as life,
     ):
         is_out = await happens(lambda: has_gone_on(town) or life.done(), within_s=5 * STAY_S)
         await cash_all(town, crook)
@@ -349,11 +349,11 @@ async def promise(town: Town, script: Script) -> str | None:
 
 async def leave(town: Town, script: Script) -> str | None:
     """A car stands in a car park and knows of no stay there; another one is kilometres away."""
-    charge_request = car(place="square", itinerary=(Leave(budget=2 * STAY),))
+    car_settings = car(place="square", itinerary=(Leave(budget=2 * STAY),))
     async with (
         any_seller(town, "crook", BAY, script, agent="alpha"),
         any_seller(town, "honest", BAY, Script(), position_m=SQUARE, agent="square"),
-        troubled(town, charge_request, "vehicle", script) as life,
+        troubled(town, car_settings, "vehicle", script) as life,
     ):
         is_out = await happens(
             lambda: life.done() or paid_to(town, "honest") > 0, within_s=SERVED_S
@@ -365,10 +365,10 @@ async def leave(town: Town, script: Script) -> str | None:
 
 async def restart(town: Town, script: Script) -> str | None:
     """A car's program crashes: an honest seller loses a slice at most, and only in an outage."""
-    charge_request = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),), policy="cheapest")
+    car_settings = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),), policy="cheapest")
     async with (
         any_seller(town, "honest", ENERGY, Script(), position_m=MILL) as honest,
-        troubled(town, charge_request, "vehicle", script) as life,
+        troubled(town, car_settings, "vehicle", script) as life,
     ):
         await happens(life.done, within_s=SERVED_S)
         await cash_all(town, honest)

@@ -28,7 +28,7 @@ from tests.adversaries.seller import AnySeller
 from tests.support.patience import beside
 from tests.support.town import town as market_town
 from tests.support.town.town import Town, key_of
-from tests.support.town.villains import living
+from tests.support.town.villains import running_agent
 from vehicle_agent.simulated.progress import NOTE, Progress
 
 SELDOM = (
@@ -221,7 +221,7 @@ async def troubled(
             shared, town.clock = town.clock, clock_of(loop)
             journal.dies_before = script.strikes(f"the {role}'s program crashes", LAST_WRITES)
             journal.has_died.clear()
-            async with living(town, settings, role) as life:
+            async with running_agent(town, settings, role) as life:
                 town.clock = shared
                 crash_s = script.strikes(f"the {role}'s computer fails", CRASHES)
                 dying = asyncio.create_task(journal.has_died.wait())

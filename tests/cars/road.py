@@ -158,7 +158,7 @@ class Road:
     async def site(self, *, power_w=11_040, outlets=3, start_fee=0, options=None, **pricing):
         fee = {"flat": int(start_fee * TOKEN)} if start_fee else {}
         url = f"ws://127.0.0.1:{free_port()}/ocpp"
-        notifications = tuple(
+        outlet_settings = tuple(
             OutletSettings(
                 name=str(number),
                 power_w_max=power_w,
@@ -168,7 +168,7 @@ class Road:
             for number in range(1, outlets + 1)
         )
         settings = charger(
-            outlets=notifications,
+            outlets=outlet_settings,
             site_power_w=outlets * power_w,
             pricing=Pricing(
                 published=True, tariff=tariff(energy=int(KWH_PRICE * TOKEN), **fee), **pricing

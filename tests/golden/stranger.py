@@ -63,8 +63,8 @@ def _signed(vkey: str, text: str, signatures: str) -> bool:
     """Tell whether a key has signed; a signature of it that is forged fails."""
     name, key_id, encoded = vkey.split("+", 2)
     kind, *key = base64.b64decode(encoded)
-    reported = hashlib.sha256(f"{name}\n".encode() + bytes([kind, *key])).hexdigest()[:8]
-    assert reported == key_id
+    derived_id = hashlib.sha256(f"{name}\n".encode() + bytes([kind, *key])).hexdigest()[:8]
+    assert derived_id == key_id
     found = False
     for line in signatures.splitlines():
         dash, signer, blob = line.split(" ")

@@ -12,7 +12,7 @@ import pytest
 from ledger_core import VerifierKey
 from tangleway.node.exports.exporting import export_tiles
 from tests.golden.stranger_tiles import Log
-from tests.support.node.stored_town import POLICY, Town, lived, put_down
+from tests.support.node.stored_town import POLICY, Town, put_down, town_with_history
 from tests.support.node.street import BEN
 
 
@@ -38,7 +38,7 @@ def address(tmp_path: Path) -> Iterator[str]:
 @pytest.fixture
 def town() -> Town:
     """Give a town of 616 records."""
-    town = lived()
+    town = town_with_history()
     for _ in range(2):
         town.batch(town.pay(300))
     return town

@@ -1,4 +1,4 @@
-"""Whatever false sellers repeat, a car is served by a seller that it knows, or reports why not."""
+"""Despite many fraudulent sellers, a car is served by one that it knows, or reports why not."""
 
 from contextlib import AsyncExitStack
 
@@ -15,10 +15,10 @@ from tangleway.runtime.discovery.directory import Directory
 from tests.limits.repeating import key, repeated
 from tests.support.adverts import NOW_US, SELLER, advert, state
 from tests.support.town.cars import MILL, SQUARE
-from tests.support.town.dishonest_sellers import KeepsHolds, KeepsSmallHolds, holds_of, lived
+from tests.support.town.dishonest_sellers import KeepsHolds, KeepsSmallHolds, holds_of, run_trip
 from tests.support.town.scripted_seller import scripted_seller
 from tests.support.town.shops import car_park, charger, tariff
-from tests.support.town.villains import living
+from tests.support.town.villains import running_agent
 from vehicle_agent import Charge, Park
 from vehicle_agent.budget import SpendingLimits
 from vehicle_agent.errors import NothingSoldError
@@ -32,9 +32,9 @@ def test_advert_flood_is_capped_and_does_not_evict_a_known_seller(flood, monkeyp
     found.receive(honest.address.topic(TopicKind.ADVERT), seal(honest, SELLER), NOW_US)
 
     for number, owner in enumerate(flood.owners()):
-        false = advert(public_key=key(owner).public_key, agent=f"false{number}")
-        found.receive(false.address.topic(TopicKind.STATE), state(online=True, boot=1), NOW_US)
-        found.receive(false.address.topic(TopicKind.ADVERT), seal(false, key(owner)), NOW_US)
+        forged = advert(public_key=key(owner).public_key, agent=f"false{number}")
+        found.receive(forged.address.topic(TopicKind.STATE), state(online=True, boot=1), NOW_US)
+        found.receive(forged.address.topic(TopicKind.ADVERT), seal(forged, key(owner)), NOW_US)
 
     assert len(found.live(NOW_US)) == min(1 + flood.keys, 100)
     assert len(found.online(honest.address.role)) == 100
@@ -42,7 +42,7 @@ def test_advert_flood_is_capped_and_does_not_evict_a_known_seller(flood, monkeyp
 
 
 class KeepsHoldsForBays(KeepsSmallHolds):
-    """The same as a car park."""
+    """A car park that keeps holds without delivering."""
 
     role, service, position_m = "car_park", Service.PARK, SQUARE
 
@@ -69,21 +69,21 @@ HONEST = {
 async def test_car_returns_to_an_honest_seller_after_few_holds_at_sellers_that_never_deliver(
     flood, town, monkeypatch, role, loss_max
 ) -> None:
-    """They are the cheapest, and agree as often as they are asked. Twenty fill a whole round."""
+    """These sellers are the cheapest, and always agree. Twenty of them fill a round of offers."""
     monkeypatch.setattr("vehicle_agent.simulated.market.attempts.FREE_ATTEMPTS_MAX", 1)
-    honest, step, false = HONEST[role]
+    honest, step, fraudulent_seller = HONEST[role]
     trip = {"itinerary": (step,), "purse": SpendingLimits(daily_loss_max=loss_max), "again": True}
     await town.grant(honest.name)
 
     async with town.playing(limit_s=7_200, step_s=1), AsyncExitStack() as stack:
-        await stack.enter_async_context(living(town, honest, role))
-        assert await lived(town, stack, **trip) is None
+        await stack.enter_async_context(running_agent(town, honest, role))
+        assert await run_trip(town, stack, **trip) is None
         earned = town.balance(honest.name)
 
         for number in range(flood.keys):
-            thief = scripted_seller(town, false, f"false{number}", port=30_000 + number)
+            thief = scripted_seller(town, fraudulent_seller, f"false{number}", port=30_000 + number)
             await stack.enter_async_context(thief)
-        assert await lived(town, stack, **trip) is None
+        assert await run_trip(town, stack, **trip) is None
 
     assert 1 <= holds_of(town).count(3_000) <= limits.FAILED_ATTEMPTS.most + 1
     assert town.balance(honest.name) > earned
@@ -93,7 +93,7 @@ async def test_car_returns_to_an_honest_seller_after_few_holds_at_sellers_that_n
 async def test_fraudulent_chargers_can_lock_up_only_a_bounded_amount_of_a_new_cars_money(
     flood, town
 ) -> None:
-    """No step ends as if it had brought energy."""
+    """Each charge is reported as skipped, because it has delivered no energy."""
     steps = (Charge(budget=15_000, energy_wh=20_000),) * 3
 
     async with town.playing(limit_s=36_000, step_s=1), AsyncExitStack() as stack:
@@ -101,7 +101,7 @@ async def test_fraudulent_chargers_can_lock_up_only_a_bounded_amount_of_a_new_ca
             thief = scripted_seller(town, KeepsHolds, f"false{number}", port=30_000 + number)
             await stack.enter_async_context(thief)
         with capture_logs() as logs:
-            await lived(town, stack, place="mill", itinerary=steps)
+            await run_trip(town, stack, place="mill", itinerary=steps)
 
     reasons = [line["reason"] for line in logs if line["event"] == "a step was skipped"]
     assert len(reasons) == len(steps)
@@ -116,6 +116,6 @@ async def test_car_that_finds_only_fraudulent_car_parks_gives_up_with_an_error(t
         for number in range(limits.FAILED_ATTEMPTS.most):
             thief = scripted_seller(town, KeepsHoldsForBays, f"false{number}", port=30_000 + number)
             await stack.enter_async_context(thief)
-        error = await lived(town, stack, itinerary=(Park(budget=20_000, duration_s=300),))
+        error = await run_trip(town, stack, itinerary=(Park(budget=20_000, duration_s=300),))
 
     assert isinstance(error, NothingSoldError)

@@ -191,10 +191,10 @@ def is_open(connection: socket.socket) -> bool:
     return False
 
 
-async def fund(endpoint, flood) -> None:
+async def fund(server, flood) -> None:
     """Give each of the flood's keys some base units: far less than a stake."""
     payments = [pay(EVE, key(each), sequence=each, amount=100) for each in range(flood.keys)]
-    assert set((await submit(endpoint.node, payments)).verdicts) == {Verdict.ACCEPTED}
+    assert set((await submit(server.node, payments)).verdicts) == {Verdict.ACCEPTED}
 
 
 def lent_to(flood) -> int:
@@ -217,11 +217,11 @@ async def test_account_creation_flood_is_capped_but_a_funded_payer_can_open_one(
     flood, tmp_path
 ) -> None:
     fresh = map(key, range(-1, -2 * flood.times, -1))
-    async with metered(tmp_path, accounts_per_day=2 + flood.keys + 10) as endpoint:
-        await fund(endpoint, flood)
+    async with metered(tmp_path, accounts_per_day=2 + flood.keys + 10) as server:
+        await fund(server, flood)
 
         async def open_account(payer, sequence):
-            return await endpoint.send(pay(payer, next(fresh), sequence=sequence))
+            return await server.send(pay(payer, next(fresh), sequence=sequence))
 
         assert await accepted_of(flood, open_account) == 10 + lent_to(flood)
         assert await open_account(BEN, 0) is Verdict.ACCEPTED
@@ -231,12 +231,12 @@ async def test_account_creation_flood_is_capped_but_a_funded_payer_can_open_one(
 async def test_flood_of_small_holds_is_capped_but_a_funded_payer_can_open_one(
     flood, tmp_path
 ) -> None:
-    async with metered(tmp_path, open_holds=10) as endpoint:
-        await fund(endpoint, flood)
+    async with metered(tmp_path, open_holds=10) as server:
+        await fund(server, flood)
 
-        accepted = await accepted_of(flood, lambda *signer: endpoint.send(held(*signer)))
+        accepted = await accepted_of(flood, lambda *signer: server.send(held(*signer)))
         assert accepted == 10 + lent_to(flood)
-        assert await endpoint.send(held(BEN, 0)) is Verdict.ACCEPTED
+        assert await server.send(held(BEN, 0)) is Verdict.ACCEPTED
 
 
 @repeated(limits.STAKED_HOLDS, short=50)
@@ -245,21 +245,21 @@ async def test_passing_the_same_money_from_key_to_key_does_not_evade_the_cap_on_
 ) -> None:
     """Eve tries once a minute. After each hold, she passes her money on to her next key."""
     monkeypatch.setattr(stakes, "STAKED_HOLDS", limits.STAKED_HOLDS._replace(most=3))
-    async with metered(tmp_path, open_holds=0) as endpoint:
-        ledger, payer = endpoint.node._ledger, EVE
+    async with metered(tmp_path, open_holds=0) as server:
+        ledger, payer = server.node._ledger, EVE
 
         def wait_a_minute():
-            endpoint.clock.now_us += MINUTE_US
-            endpoint.node.gate.check()  # Otherwise the node takes it for an outage.
+            server.clock.now_us += MINUTE_US
+            server.node.gate.check()  # Otherwise the node takes it for an outage.
 
         async def send(build, issuer, target, amount):
             fields = {
                 "target": target.public_key,
                 "amount": amount,
-                "issued_at": endpoint.clock.now_us,
+                "issued_at": server.clock.now_us,
             }
             sequence = ledger.next_sequence(issuer.public_key)
-            return await endpoint.send(signed(build, issuer, sequence=sequence, **fields))
+            return await server.send(signed(build, issuer, sequence=sequence, **fields))
 
         for owner in flood.owners():
             wait_a_minute()
@@ -282,39 +282,39 @@ async def test_accounts_funded_by_the_e_cash_issuer_can_open_only_a_limited_numb
 ) -> None:
     """Ann is the till. Ben's kiosk pays for parking, which returns the rest to a new account."""
     monkeypatch.setattr(period_stakes, "STAKE", limits.STAKE._replace(most=1_000))
-    async with metered(tmp_path, open_holds=0, accounts_per_day=2) as endpoint:
+    async with metered(tmp_path, open_holds=0, accounts_per_day=2) as server:
         for owner in range(flood.keys):
-            await endpoint.send(pay(ANN, key(owner), sequence=2 + owner, amount=100))
+            await server.send(pay(ANN, key(owner), sequence=2 + owner, amount=100))
 
-        accepted = await accepted_of(flood, lambda *signer: endpoint.send(held(*signer)))
+        accepted = await accepted_of(flood, lambda *signer: server.send(held(*signer)))
         assert accepted == (8 if flood.keys == 1 else min(flood.times, limits.LENT_STAKES.most))
 
         stay = key(-1)
         records = pay(BEN, stay, amount=500), held(stay, 0), pay(stay, key(-2), sequence=1)
         for record in (*records, held(BEN, 1)):
-            assert await endpoint.send(record) is Verdict.ACCEPTED
-        assert await endpoint.send(held(key(-2), 0)) is Verdict.BUSY
+            assert await server.send(record) is Verdict.ACCEPTED
+        assert await server.send(held(key(-2), 0)) is Verdict.BUSY
 
 
 @repeated(limits.FREE_PAYLOAD_BYTES, short=50)
 async def test_payload_flood_stops_at_the_daily_quota_but_a_funded_account_can_store(
     flood, tmp_path
 ) -> None:
-    async with metered(tmp_path, payload_bytes_per_day=10_000) as endpoint:
-        await fund(endpoint, flood)
+    async with metered(tmp_path, payload_bytes_per_day=10_000) as server:
+        await fund(server, flood)
 
-        assert await accepted_of(flood, endpoint.store) == 10
-        assert await endpoint.store(BEN, 0) is Verdict.ACCEPTED
+        assert await accepted_of(flood, server.store) == 10
+        assert await server.store(BEN, 0) is Verdict.ACCEPTED
 
 
 @repeated(limits.DISK_KEPT_FREE, short=50)
 async def test_payload_flood_on_a_small_disk_leaves_room_for_payments(flood, tmp_path) -> None:
-    async with metered(tmp_path) as endpoint:
-        endpoint.spare_bytes = 10_000
-        await fund(endpoint, flood)
+    async with metered(tmp_path) as server:
+        server.spare_bytes = 10_000
+        await fund(server, flood)
 
-        assert 0 < await accepted_of(flood, endpoint.store) <= 10
-        assert await endpoint.send(pay(BEN, ANN)) is Verdict.ACCEPTED
+        assert 0 < await accepted_of(flood, server.store) <= 10
+        assert await server.send(pay(BEN, ANN)) is Verdict.ACCEPTED
 
 
 @repeated(limits.FULL_DISK_RECORDS, short=50)
@@ -324,21 +324,21 @@ async def test_nearly_full_disk_limits_poor_accounts_but_still_accepts_funded_pa
     """A seller without money can still close a hold, and free space lifts the limit."""
     monkeypatch.setattr(stakes, "FULL_DISK_RECORDS", limits.FULL_DISK_RECORDS._replace(most=10))
     monkeypatch.setattr(stakes, "RECOUNT_RECORDS", 1)
-    async with metered(tmp_path) as endpoint:
-        await fund(endpoint, flood)
-        endpoint.is_disk_nearly_full = True
+    async with metered(tmp_path) as server:
+        await fund(server, flood)
+        server.is_disk_nearly_full = True
 
         async def pay_eve(payer, sequence):
-            return await endpoint.send(pay(payer, EVE, sequence=sequence))
+            return await server.send(pay(payer, EVE, sequence=sequence))
 
         assert await accepted_of(flood, pay_eve) == 10 + lent_to(flood)
         purchase = signed(hold, BEN, target=key(0).public_key, amount=50_000, sequence=0)
         for record in (purchase, signed(release, key(0), hold_id=id_of(purchase))):
-            assert await endpoint.send(record) is Verdict.ACCEPTED
+            assert await server.send(record) is Verdict.ACCEPTED
 
         sequence = 10 if flood.keys == 1 else 1
         assert await pay_eve(key(0), sequence) is Verdict.BUSY
-        endpoint.is_disk_nearly_full = False
+        server.is_disk_nearly_full = False
         assert await pay_eve(key(0), sequence) is Verdict.ACCEPTED
 
 

@@ -25,7 +25,7 @@ def test_screen_status_metrics_and_refusal_name_the_same_cause_for_an_offline_ba
 
     async def switch_off(bench):
         relay = find_fake(kind).load()(fake_setup(URL, name="way-in", clock=bench.clock))
-        living = asyncio.create_task(relay.run())
+        running = asyncio.create_task(relay.run())
         await bench.until(lambda: bench.backend and bench.backend._entry._is_prepared)
         await obey("cut", relay.controls)
         await bench.until(lambda: bench.backend._entry.outage, NOTICED_S)
@@ -33,7 +33,7 @@ def test_screen_status_metrics_and_refusal_name_the_same_cause_for_an_offline_ba
         found.update(
             four_places(bench.runtime, bench.backend, Service.PARK, needs, role="car_park")
         )
-        living.cancel()
+        running.cancel()
 
     broker = MemoryBroker()
     with ExitStack() as stack:

@@ -150,9 +150,9 @@ def test_bill_with_a_changed_or_missing_chunk_is_rejected(
     index = data.draw(st.integers(0, len(bill.chunks) - 1))
     old = bill.chunks[index]
     other = msgspec.structs.replace(old, cost=old.cost + data.draw(st.sampled_from([-1, 1])))
-    reported = (*bill.chunks[:index], other, *bill.chunks[index + 1 :])
+    altered = (*bill.chunks[:index], other, *bill.chunks[index + 1 :])
     with pytest.raises(ImplausibleError, match="a chunk of the bill has changed"):
-        extend(terms, bill, index=0, chunks=reported)
+        extend(terms, bill, index=0, chunks=altered)
     with pytest.raises(ImplausibleError, match="a chunk of the bill has changed"):
         extend(terms, bill, index=index, chunks=bill.chunks[index + 1 :])
     with pytest.raises(ImplausibleError, match="a chunk of the bill is missing"):

@@ -135,9 +135,9 @@ def _check_money(command: object, play: Play) -> None:
 
 @given(terms=st.fixed_dictionaries({"slice_amount": wild, "start_by_us": wild, "place": text}))
 def test_invalid_terms_are_rejected_when_they_are_decoded(terms: dict[str, object]) -> None:
-    reported = msgspec.to_builtins(TERMS, builtin_types=(bytes,))
+    fields = msgspec.to_builtins(TERMS, builtin_types=(bytes,))
     try:
-        made = msgspec.convert({**reported, **terms}, Terms)
+        made = msgspec.convert({**fields, **terms}, Terms)
     except msgspec.ValidationError:
         return
     assert 0 < made.slice_amount <= made.limits.amount_max

@@ -178,9 +178,9 @@ def test_site_shares_all_its_power_fairly_within_demands_and_limit(
     assert all(power_w <= min(cut_w) + 1 for power_w in shares_w.values() if cut_w)
 
 
-@given(energy=prices, load=st.floats(-1, 3), at_s=st.floats(0, 1e7), charge_request=prices)
+@given(energy=prices, load=st.floats(-1, 3), at_s=st.floats(0, 1e7), asked_price=prices)
 def test_charging_prices_stay_above_their_floor(
-    energy: int, load: float, at_s: float, charge_request: int
+    energy: int, load: float, at_s: float, asked_price: int
 ) -> None:
     """P5: never free, never above the top price, never below the floor of a concession."""
     base = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=energy),))
@@ -188,10 +188,10 @@ def test_charging_prices_stay_above_their_floor(
     offered = present_tariff(pricing, load=load, at_s=at_s)
     price = offered.price(ElementKind.ENERGY)
     assert energy <= price <= -(-energy * 3 // 2)
-    asked = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=charge_request),), maximum=1)
+    asked = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=asked_price),), maximum=1)
     conceded = conceded_tariff(offered, asked, floor_percent=90).price(ElementKind.ENERGY)
     assert price * 9 / 10 <= conceded <= price
-    assert conceded >= min(charge_request, price)
+    assert conceded >= min(asked_price, price)
 
 
 @given(time=prices, more=st.integers(0, 10**9), occupancy=st.floats(-1, 3), at_s=st.floats(0, 1e7))
@@ -217,38 +217,38 @@ offers = st.builds(
     detour_s=st.floats(0, 10_000),
     detour_m=st.floats(0, 100_000),
 )
-charge_requests = st.builds(
+offer_conditions = st.builds(
     OfferConditions, budget=st.integers(1, 10**7), time_left_s=st.none() | st.floats(0, 10_000)
 )
 
 
 @given(
     several=st.lists(offers, max_size=8, unique_by=lambda offer: offer.seller),
-    charge_request=charge_requests,
+    conditions=offer_conditions,
     name=st.sampled_from(sorted(POLICIES)),
     shuffle=st.randoms(use_true_random=False),
 )
 def test_chosen_offer_is_independent_of_offer_order_and_within_budget(
-    several: list[Offer], charge_request: OfferConditions, name: str, shuffle: random.Random
+    several: list[Offer], conditions: OfferConditions, name: str, shuffle: random.Random
 ) -> None:
     """P6."""
     policy = load_policy(name)
-    chosen = choose(several, policy, charge_request)
+    chosen = choose(several, policy, conditions)
     mixed = several.copy()
     shuffle.shuffle(mixed)
-    assert choose(mixed, policy, charge_request) == chosen
-    assert (chosen is None) == (not any(is_acceptable(offer, charge_request) for offer in several))
-    assert chosen is None or max(chosen.price, chosen.amount_max) <= charge_request.budget
+    assert choose(mixed, policy, conditions) == chosen
+    assert (chosen is None) == (not any(is_acceptable(offer, conditions) for offer in several))
+    assert chosen is None or max(chosen.price, chosen.amount_max) <= conditions.budget
 
 
 @given(
     energy=prices,
     minimum=st.integers(0, 10**6),
-    charge_request=charge_requests,
+    conditions=offer_conditions,
     cap=st.none() | prices,
 )
 def test_counter_offer_never_exceeds_the_offered_price_or_the_budget(
-    energy: int, minimum: int, charge_request: OfferConditions, cap: int | None
+    energy: int, minimum: int, conditions: OfferConditions, cap: int | None
 ) -> None:
     """P5, P6: a counter-offer is a tariff that is nowhere higher and stays within the budget."""
     tariff = Tariff(
@@ -257,12 +257,12 @@ def test_counter_offer_never_exceeds_the_offered_price_or_the_budget(
         maximum=None if cap is None else max(cap, minimum),
     )
     for policy in POLICIES.values():
-        asked = counter_offer(tariff, policy, charge_request, counters_made=0)
+        asked = counter_offer(tariff, policy, conditions, counters_made=0)
         if asked is not None:
             assert 0 < asked.price(ElementKind.ENERGY) <= energy
             assert asked.minimum <= minimum
             assert asked.maximum is not None
-            assert asked.minimum <= asked.maximum <= max(charge_request.budget, asked.minimum)
+            assert asked.minimum <= asked.maximum <= max(conditions.budget, asked.minimum)
             assert msgspec.convert(msgspec.to_builtins(asked), Tariff) == asked
 
 

@@ -153,8 +153,8 @@ def test_price_function_receives_hour_occupancy_and_requested_energy():
     [
         (town(hook=lambda request: request.load), AttributeError),
         (town(hook=lambda request: [0.4]), TypeError),
-        (town(policy=lambda offer, charge_request: 1 / 0), ZeroDivisionError),
-        (town(policy=lambda offer, charge_request: None), TypeError),
+        (town(policy=lambda offer, conditions: 1 / 0), ZeroDivisionError),
+        (town(policy=lambda offer, conditions: None), TypeError),
     ],
 )
 def test_error_in_a_user_function_ends_the_simulation_with_that_error(scenario, error):

@@ -117,11 +117,11 @@ async def test_a_restarted_car_stops_all_its_old_charges(town: Town, silent: str
     """One seller is offline, and the car does not wait for it before it stops the other charge."""
     await town.grant("plaza")
     shops = {name: charger(name, pricing=MILL.pricing) for name in ("mill", "plaza")}
-    offline = shops.pop(silent)
+    silent_shop = shops.pop(silent)
     ((name, here),) = shops.items()
     async with town.playing(limit_s=7_200, step_s=0.25), open_shop(town, here) as shop:
         async with AsyncExitStack() as stack:
-            await stack.enter_async_context(open_shop(town, offline))
+            await stack.enter_async_context(open_shop(town, silent_shop))
             anna = await stack.enter_async_context(shopper(town))
             anna.desk.fee_max, anna.desk.goes_on = 10_000, True
             for session in (await anna.offers(Service.CHARGE, WANTED)).values():

@@ -123,10 +123,10 @@ async def test_repeating_a_message_writes_nothing(tmp_path: Path) -> None:
                 await town.clock.sleep(1)
             await town.clock.sleep(30)  # Meanwhile, the site has noted that the outlet is off.
             before, sent = [each.written for each in journals], lost.await_count
-            received = mock.Mock(wraps=shop.desk._listener.send)
-            with mock.patch.object(shop.desk._listener, "send", received):
+            send_spy = mock.Mock(wraps=shop.desk._listener.send)
+            with mock.patch.object(shop.desk._listener, "send", send_spy):
                 await town.clock.sleep(60)
-            assert received.call_count > 5
+            assert send_spy.call_count > 5
             assert lost.await_count > sent + 5
             assert [each.written for each in journals] == before
         await session.result()

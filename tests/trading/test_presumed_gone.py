@@ -10,7 +10,7 @@ from tangleway.cli.buy import steps as buy_steps
 from tangleway.cli.buy.left import report_left, take_back_left
 from tests.support.town.cars import SQUARE
 from tests.support.town.shops import HOUR_PRICE, Shop, car_park, open_shop
-from tests.support.town.tasks import lived, town_of
+from tests.support.town.tasks import run_trip, town_of
 from tests.support.town.town import GRANT
 from tests.support.town.visits import anna, begin
 from vehicle_agent import Park
@@ -34,7 +34,7 @@ async def test_car_wrongly_presumed_gone_continues_its_parking_session_and_pays_
     town = await town_of("square")
     day = (Park(budget=5_000, duration_s=3_600, within_m=5_000),)
     async with town.playing(step_s=0.1), open_shop(town, car_park(position_m=SQUARE)) as shop:
-        life = asyncio.create_task(lived(town, day, place="square"))
+        life = asyncio.create_task(run_trip(town, day, place="square"))
         await presume_gone(shop)
         assert await life is None
         (parked,) = shop.backend._stays._cars.values()

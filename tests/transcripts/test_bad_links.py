@@ -148,10 +148,10 @@ def test_a_forged_frame_is_dropped() -> None:
 
 def test_an_unknown_field_is_ignored() -> None:
     """A newer peer may send more fields."""
-    reported = msgspec.to_builtins(_envelope(SELLER), builtin_types=(bytes,))
-    reported["mood"] = "sunny"
-    reported["body"]["mood"] = "sunny"
-    payload = msgspec.msgpack.encode(reported)
+    fields = msgspec.to_builtins(_envelope(SELLER), builtin_types=(bytes,))
+    fields["mood"] = "sunny"
+    fields["body"]["mood"] = "sunny"
+    payload = msgspec.msgpack.encode(fields)
     assert unseal(SELLER.sign(payload) + payload) == _envelope(SELLER)
 
 

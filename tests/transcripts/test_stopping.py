@@ -281,10 +281,10 @@ def test_buyer_verifies_a_receipt_or_failure_message_on_the_ledger() -> None:
     for word in (receipt, failure):
         for scene in (started_buyer(), delivering_buyer(), stopping_buyer()):
             is_unused = word is failure and scene.memory.state is State.STARTED
-            reported = scene >> Receives(word)
-            reported = reported << Says(Cancel) if is_unused else reported
+            stopped = scene >> Receives(word)
+            stopped = stopped << Says(Cancel) if is_unused else stopped
             assert (
-                reported
+                stopped
                 << AskLedger(transaction=HOLD_ID)
                 << State.CLOSING
                 >> Receives(word)

@@ -61,7 +61,7 @@ async def open_stations(site, *, outlets, site_kw, options=(), places=(), **chan
     url, first = f"ws://127.0.0.1:{free_port()}/ocpp", example.outlets[0]
     own = {"listen": url, "kiosk": str(desk_socket(site.kiosk)), "sample_s": 60} | dict(options)
     numbers = range(1, outlets + 1)
-    notifications = tuple(
+    outlet_settings = tuple(
         replace(
             first,
             name=str(n),
@@ -70,7 +70,7 @@ async def open_stations(site, *, outlets, site_kw, options=(), places=(), **chan
         )
         for n in numbers
     )
-    settings = replace(example, outlets=notifications, site_power_w=site_kw * 1000, **changes)
+    settings = replace(example, outlets=outlet_settings, site_power_w=site_kw * 1000, **changes)
     await site._open(settings, ChargerAgent, "charger")
 
     site.stations, habits = {}, {"connectors": "1", "unit": "A", "refuses_tenths": "true"}

@@ -182,7 +182,7 @@ class Site:
         url = f"ws://127.0.0.1:{free_port()}/ocpp"
         own = {"station": "CP1", "listen": url, "kiosk": str(desk_socket(self.kiosk))}
         own |= {"forward": forward, "phases": phases}
-        notifications = tuple(
+        outlet_settings = tuple(
             changed(
                 each,
                 power_w_max=round(kw * 1000),
@@ -192,7 +192,9 @@ class Site:
         )
         power_w = site_kw * 1000 or max(settings.site_power_w, outlets * round(kw * 1000))
         await self._open(
-            changed(settings, outlets=notifications, site_power_w=power_w), ChargerAgent, "charger"
+            changed(settings, outlets=outlet_settings, site_power_w=power_w),
+            ChargerAgent,
+            "charger",
         )
 
         habits = () if habit is object else (habit,)

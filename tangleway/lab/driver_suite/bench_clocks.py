@@ -129,12 +129,12 @@ class DeviceClock(SystemClock):
 
     def __init__(self, story: WireClock) -> None:
         super().__init__()
-        self._scenario = story
+        self._simulated_clock = story
 
     def story_s(self) -> float:
         """Return the simulated time. [s]"""
-        return self._scenario.story_s()
+        return self._simulated_clock.story_s()
 
     def now_us(self) -> int:
         """Return the real time that belongs to the current simulated time. [µs since 1970]"""
-        return self._scenario.now_us()
+        return self._simulated_clock.now_us()

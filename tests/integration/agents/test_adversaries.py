@@ -31,7 +31,7 @@ from tangleway.runtime.ledger.checks import LedgerChecks
 from tests.support.town.cars import MILL, car
 from tests.support.town.shops import TOLL, car_park, charger, gate
 from tests.support.town.town import GRANT, LEDGER, Town, key_of
-from tests.support.town.villains import living, memories
+from tests.support.town.villains import memories, running_agent
 from vehicle_agent import Charge, Drive, Itinerary, Park
 
 CHARGE: Itinerary = (Charge(budget=20_000, energy_wh=5_000),)
@@ -48,7 +48,7 @@ async def play(town: Town, *cast: tuple[AgentSettings, str, str]) -> None:
     async def scenario() -> None:
         async with AsyncExitStack() as stack:
             tasks = [
-                await stack.enter_async_context(living(town, settings, role, behaviour))
+                await stack.enter_async_context(running_agent(town, settings, role, behaviour))
                 for settings, role, behaviour in cast
             ]
             for task, (_, role, _) in zip(tasks, cast, strict=True):

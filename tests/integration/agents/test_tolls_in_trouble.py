@@ -17,7 +17,7 @@ from tangleway.runtime import AgentSettings
 from tests.support.town.cars import MILL, car
 from tests.support.town.shops import TOLL, charger, gate
 from tests.support.town.town import GRANT, Town, key_of
-from tests.support.town.villains import living
+from tests.support.town.villains import running_agent
 from vehicle_agent import Charge, Drive, Itinerary
 from vehicle_agent.simulated.market.attempts import SELLERS_MAX
 
@@ -60,9 +60,9 @@ async def run(
 ) -> None:
     """Let cars live in a town with one seller, until all its dialogues have ended."""
     async with town.playing(limit_s=3_600), AsyncExitStack() as stack:
-        await stack.enter_async_context(living(town, *shop))
+        await stack.enter_async_context(running_agent(town, *shop))
         tasks = [
-            await stack.enter_async_context(living(town, each, "vehicle", behaviour))
+            await stack.enter_async_context(running_agent(town, each, "vehicle", behaviour))
             for each in cars
         ]
         for task in tasks:

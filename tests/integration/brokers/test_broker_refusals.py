@@ -46,9 +46,9 @@ async def closing_broker(forbidden: bytes) -> AsyncIterator[str]:
 
     async with (
         embedded_broker() as url,
-        await asyncio.start_server(serve, "127.0.0.1", 0) as endpoint,
+        await asyncio.start_server(serve, "127.0.0.1", 0) as server,
     ):
-        yield f"mqtt://anna@127.0.0.1:{endpoint.sockets[0].getsockname()[1]}"
+        yield f"mqtt://anna@127.0.0.1:{server.sockets[0].getsockname()[1]}"
 
 
 @pytest.fixture

@@ -77,21 +77,21 @@ class PythonStation(ChargePoint):  # type: ignore[misc] # the library has no typ
         return call_result.ChangeConfiguration("NotSupported")
 
     def _profile(self, connector_id: int, cs_charging_profiles: dict[str, Any]) -> object:
-        reported = cs_charging_profiles
-        if reported["charging_profile_purpose"] == "TxProfile":
-            self._obey(reported)
+        profile = cs_charging_profiles
+        if profile["charging_profile_purpose"] == "TxProfile":
+            self._obey(profile)
         return call_result.SetChargingProfile("Accepted")
 
-    def _obey(self, reported: dict[str, Any]) -> None:
+    def _obey(self, profile: dict[str, Any]) -> None:
         """Follow a profile's periods from now on, until the next profile replaces it."""
-        self._followed = reported
+        self._followed = profile
 
         def begin_period(limit_w: int) -> None:
-            if self._followed is reported:
+            if self._followed is profile:
                 self.outlet.limit(limit_w)
 
-        for period in reported["charging_schedule"]["charging_schedule_period"]:
-            unit = reported["charging_schedule"]["charging_rate_unit"]
+        for period in profile["charging_schedule"]["charging_schedule_period"]:
+            unit = profile["charging_schedule"]["charging_rate_unit"]
             limit_w = int(period["limit"] * (690 if unit == "A" else 1))
             self.outlet.after(period["start_period"], partial(begin_period, limit_w))
 
@@ -140,12 +140,12 @@ async def python_station(url: str, *, speed: float) -> AsyncIterator[PythonStati
     protocols = [Subprotocol("ocpp1.6")]
     async with connect(f"{url}/CP1", subprotocols=protocols, proxy=None) as socket:
         station = PythonStation("CP1", socket, speed=speed)
-        living = asyncio.create_task(station.start())
+        running = asyncio.create_task(station.start())
         await station.come()
         try:
             yield station
         finally:
-            living.cancel()
-            await asyncio.wait({living})
-            if not living.cancelled():
-                assert isinstance(living.exception(), ConnectionClosed)
+            running.cancel()
+            await asyncio.wait({running})
+            if not running.cancelled():
+                assert isinstance(running.exception(), ConnectionClosed)

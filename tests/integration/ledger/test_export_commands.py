@@ -16,7 +16,7 @@ from tangleway.node.audit import audit
 from tangleway.node.cosigning.policies import write_policy
 from tests.integration.ledger.command_results import tangleway
 from tests.support.node.damaged_files import content
-from tests.support.node.stored_town import POLICY, Town, lived, put_down
+from tests.support.node.stored_town import POLICY, Town, put_down, town_with_history
 from tests.support.node.street import GENESIS
 from tests.support.processes.node_process import END_S
 from tests.support.processes.running_command import COMMAND
@@ -29,7 +29,7 @@ LOOK_AGAIN_S = 0.002
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Give a folder with a ledger, its genesis and its policy."""
     path = tmp_path_factory.mktemp("ledger")
-    put_down(lived(2), path / "data")
+    put_down(town_with_history(2), path / "data")
     (path / "genesis").write_bytes(GENESIS.tobytes())
     write_policy(path / "policy.toml", POLICY)
     return path

@@ -11,7 +11,7 @@ import pytest
 
 from ledger_core import UnavailableError
 from tests.support.node.damaged_files import content, damaged, verified
-from tests.support.node.stored_town import NAMES, keep_snapshot, killed, lived, put_down
+from tests.support.node.stored_town import NAMES, keep_snapshot, killed, put_down, town_with_history
 
 PAGE = 4_096
 """A page of SQLite."""
@@ -35,7 +35,7 @@ FILES = (
 def towns(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
     """Give a ledger whose owner closed it, and one whose owner was killed."""
     folder = tmp_path_factory.mktemp("towns")
-    town = lived(6)
+    town = town_with_history(6)
     keep_snapshot(town, folder / "closed", *NAMES)
     town.batch(town.pay(5))
     return {

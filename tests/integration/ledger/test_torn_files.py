@@ -15,7 +15,7 @@ from tangleway.node.audit import find_ledger, stored_facts
 from tangleway.node.errors import CheckpointDamagedError, LogDamagedError
 from tangleway.node.index import Index
 from tests.support.node.damaged_files import damaged, served, verified
-from tests.support.node.stored_town import Town, killed, lived, put_down
+from tests.support.node.stored_town import Town, killed, put_down, town_with_history
 
 PAGE = 4_096
 
@@ -38,8 +38,8 @@ EMPTY_AT_REST = {("killed", "log.sqlite")}
 
 @pytest.fixture(scope="module")
 def town() -> Town:
-    """Give a town that lived."""
-    return lived(6)
+    """Return a town whose ledger has a history."""
+    return town_with_history(6)
 
 
 @pytest.fixture(scope="module")
@@ -181,5 +181,5 @@ def test_half_written_checkpoint_is_rolled_back(left: dict[str, Path], tmp_path:
     assert (half / "checkpoints.sqlite-journal").stat().st_size
     assert verified(half).ok
     assert (half / "checkpoints.sqlite-journal").stat().st_size, "the audit changes nothing"
-    asyncio.run(served(half, lived(6)))
+    asyncio.run(served(half, town_with_history(6)))
     assert verified(half).ok

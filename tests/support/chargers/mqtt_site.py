@@ -90,19 +90,19 @@ class Bench(VirtualSite):
         """Let everybody live until the cars are done, then see what is left behind."""
         world = self.world
         self.first_wh = self.charger.outlet.energy_wh
-        living = asyncio.create_task(self.charger.run())
+        running = asyncio.create_task(self.charger.run())
         await world.begin()
-        reporting = asyncio.create_task((script or plug_in)(self))
+        script_task = asyncio.create_task((script or plug_in)(self))
         self.cars_done = await world.until_done(limit_s)
         self.done_s = world.loop.time()
         self.alive = self.site.is_running
         await self.clock.sleep(5)
         self.left_w = self.charger.outlet.power_w
         self.sold = Sold.of(await self.end())
-        for task in (reporting, living):
+        for task in (script_task, running):
             task.cancel()
-        await asyncio.wait({reporting, living})
-        for task in (reporting, living):
+        await asyncio.wait({script_task, running})
+        for task in (script_task, running):
             if not task.cancelled():
                 task.result()
 

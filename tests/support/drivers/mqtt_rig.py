@@ -95,14 +95,14 @@ class LiveFake:
     @asynccontextmanager
     async def alive(self) -> AsyncIterator[None]:
         """Let it live for the length of a block, which begins once it is connected."""
-        living = asyncio.create_task(self.fake.run())
+        running = asyncio.create_task(self.fake.run())
         try:
             async with asyncio.timeout(PATIENCE_S):
                 await self.told.wait()
             yield
         finally:
-            await end_tasks(living)
-            assert living.cancelled(), living.exception()
+            await end_tasks(running)
+            assert running.cancelled(), running.exception()
 
     def be_impatient(self) -> None:
         """Let it dial again at once, where a real one waits some seconds."""

@@ -216,7 +216,7 @@ class RelayRig(GateRig):
 async def on_bench(rig: RelayRig) -> AsyncIterator[RelayRig]:
     """Let a rig's fake live and its driver be open for the length of a block."""
     broker = BrokerSettings(url=rig.url)
-    living = asyncio.create_task(rig.fake.run())
+    running = asyncio.create_task(rig.fake.run())
     try:
         async with AsyncExitStack() as stack:
             async with asyncio.timeout(PATIENCE_S):
@@ -228,10 +228,10 @@ async def on_bench(rig: RelayRig) -> AsyncIterator[RelayRig]:
             yield rig
     finally:
         await rig.driver.close()
-        while not living.done():  # Python 3.11's `wait_for` may swallow a cancellation
-            living.cancel()
-            await asyncio.wait({living}, timeout=0.1)
-        assert living.cancelled(), living.exception()
+        while not running.done():  # Python 3.11's `wait_for` may swallow a cancellation
+            running.cancel()
+            await asyncio.wait({running}, timeout=0.1)
+        assert running.cancelled(), running.exception()
 
 
 def iso(at_us: int) -> str:

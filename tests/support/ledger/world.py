@@ -108,8 +108,8 @@ def id_of(record: Records) -> bytes:
 
 
 @dataclass
-class OfferConditions:
-    """What a record under test shall say; as it stands, it would be accepted."""
+class TransactionDraft:
+    """The fields of a transaction under test. With the defaults, it is accepted."""
 
     pair: KeyPair = PAYER
     parents: tuple[bytes, bytes] = (GENESIS_ID, GENESIS_ID)
@@ -160,16 +160,16 @@ class OfferConditions:
 def _history() -> dict[str, Records]:
     """Write what happens before the records under test come."""
     history = {
-        "payment": OfferConditions(amount=10, valid_for=10).transfer(),
-        "open": OfferConditions(amount=100, sequence=1).hold(),
-        "ended": OfferConditions(amount=50, sequence=2, valid_for=10).hold(),
-        "closed": OfferConditions(amount=20, sequence=3).hold(),
-        "forgotten": OfferConditions(amount=30, sequence=4).hold(),
+        "payment": TransactionDraft(amount=10, valid_for=10).transfer(),
+        "open": TransactionDraft(amount=100, sequence=1).hold(),
+        "ended": TransactionDraft(amount=50, sequence=2, valid_for=10).hold(),
+        "closed": TransactionDraft(amount=20, sequence=3).hold(),
+        "forgotten": TransactionDraft(amount=30, sequence=4).hold(),
     }
-    history["old_release"] = OfferConditions(
+    history["old_release"] = TransactionDraft(
         pair=PAYEE, target=id_of(history["forgotten"])
     ).release()
-    history["release"] = OfferConditions(pair=PAYEE, target=id_of(history["closed"])).release()
+    history["release"] = TransactionDraft(pair=PAYEE, target=id_of(history["closed"])).release()
     return history
 
 

@@ -31,7 +31,7 @@ DAY_US = 86_400_000_000
 
 
 @dataclass
-class Endpoint:
+class MeteredNode:
     """A node with a meter, and a disk whose free space a test sets."""
 
     node: Node
@@ -54,9 +54,9 @@ class Endpoint:
 
 
 @asynccontextmanager
-async def metered(path: Path, **limits: int) -> AsyncIterator[Endpoint]:
+async def metered(path: Path, **limits: int) -> AsyncIterator[MeteredNode]:
     """Run a node at which Eve and Ben have two stakes each; Ann's next number is 2."""
-    clock, endpoint = HandClock(), None
+    clock, server = HandClock(), None
     async with opened(path, clock) as state:
         with notary_of(state, path, clock=clock) as notary:
             stakes = StakeMeter(
@@ -64,8 +64,8 @@ async def metered(path: Path, **limits: int) -> AsyncIterator[Endpoint]:
                 LimitSettings(**limits),
                 lookups=state.lookups,
                 clock=clock,
-                spare_bytes=lambda: endpoint.spare_bytes,
-                is_disk_nearly_full=lambda: endpoint is not None and endpoint.is_disk_nearly_full,
+                spare_bytes=lambda: server.spare_bytes,
+                is_disk_nearly_full=lambda: server is not None and server.is_disk_nearly_full,
             )
             node = Node(
                 state,
@@ -75,11 +75,11 @@ async def metered(path: Path, **limits: int) -> AsyncIterator[Endpoint]:
                 random=random.Random(1),
                 stakes=stakes,
             )
-            endpoint = Endpoint(node, clock)
+            server = MeteredNode(node, clock)
             for number, payee in enumerate((EVE, BEN)):
                 paid = pay(ANN, payee, sequence=number, amount=2 * STAKE.most)
-                assert await endpoint.send(paid) is Verdict.ACCEPTED
-            yield endpoint
+                assert await server.send(paid) is Verdict.ACCEPTED
+            yield server
 
 
 def held(payer: KeyPair, sequence: int, *, amount: int = 1) -> Records:

@@ -146,8 +146,8 @@ class Town:
         )
 
 
-def lived(rounds: int = 1) -> Town:
-    """Let a town live: payments, data with payloads, holds closed in each way."""
+def town_with_history(rounds: int = 1) -> Town:
+    """Return a town whose ledger has payments, data with payloads, and holds closed in each way."""
     town = Town()
     for _ in range(rounds):
         town.batch(town.pay(5))

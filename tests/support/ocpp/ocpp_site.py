@@ -116,7 +116,7 @@ class Bench(VirtualSite):
         """Let everybody live until the cars are done, then see what is left behind."""
         world = self.world
         stations = {id(each): each for each in self.stations.values()}.values()
-        living = [asyncio.create_task(each.run_forever()) for each in stations]
+        running = [asyncio.create_task(each.run_forever()) for each in stations]
         await world.begin()
         if script is not None:
             await script(self)
@@ -128,7 +128,7 @@ class Bench(VirtualSite):
             self.sold[name] = Sold.of([each for each in sides if each.agreed.get("place") == name])
         for each in self.stations.values():
             each.run()
-        for each in living:
+        for each in running:
             each.cancel()
 
     def check(self, *, wanted_wh=None, risk_wh=None):

@@ -41,12 +41,12 @@ async def fake_station(
         options={key: str(value) for key, value in options.items()},
     )
     station = KINDS[protocol](setup)
-    living = asyncio.create_task(station.run())
+    running = asyncio.create_task(station.run())
     try:
         yield station
     finally:
-        living.cancel()
-        await asyncio.wait({living})
-        if not living.cancelled():
-            living.result()
+        running.cancel()
+        await asyncio.wait({running})
+        if not running.cancelled():
+            running.result()
     assert station.link.complaints == []

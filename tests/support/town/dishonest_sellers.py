@@ -18,8 +18,8 @@ async def town_of(*names: str, speed: float = 60.0) -> Town:
     return await Town.of("anna", "mallory", *names, speed=speed)
 
 
-async def lived(town: Town, stack: AsyncExitStack, **changes: Any) -> Any:
-    """Let a car live, and return why it left out a step."""
+async def run_trip(town: Town, stack: AsyncExitStack, **changes: Any) -> Any:
+    """Run a car's trip, and return why it skipped a step, if it did."""
     settings = car(**changes)
     runtime = await stack.enter_async_context(town.runtime(settings, "vehicle"))
     return await VehicleAgent(settings, runtime).run()

@@ -66,7 +66,7 @@ class MemoryLedger:
     clock: ManualClock
     offline: int = 0
     lost_answers: int = 0
-    endpoint: list[Answer] = field(default_factory=list)
+    next_answers: list[Answer] = field(default_factory=list)
     submitted: list[bytes] = field(default_factory=list)
     final_size: int | None = None
     pruned: set[bytes] = field(default_factory=set)
@@ -108,8 +108,8 @@ class MemoryLedger:
             self._judge(records)
             raise UnavailableError("the answer was lost")
         self._answer()
-        if self.endpoint:
-            return [self.endpoint.pop(0)]
+        if self.next_answers:
+            return [self.next_answers.pop(0)]
         if any(identity.tobytes() in self.pruned for identity in record_ids(records)):
             return [Answer(Verdict.EXPIRED, None)]  # A node forgets what it has accepted.
         return self._judge(records)

@@ -32,8 +32,8 @@ async def town_of(*names: str, speed: float = 60.0) -> Town:
     return await Town.of("anna", *names, speed=speed)
 
 
-async def lived(town: Town, itinerary: Itinerary, **changes: Any) -> TanglewayError | None:
-    """Let a car live, and return why it left out a step."""
+async def run_trip(town: Town, itinerary: Itinerary, **changes: Any) -> TanglewayError | None:
+    """Run a car's trip, and return why it skipped a step, if it did."""
     mine = car(itinerary=itinerary, **changes)
     async with town.runtime(mine, "vehicle") as runtime:
         return await VehicleAgent(mine, runtime).run()

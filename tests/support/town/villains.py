@@ -26,10 +26,10 @@ AGENTS: dict[str, Any] = {
 
 
 @asynccontextmanager
-async def living(
+async def running_agent(
     town: Town, settings: AgentSettings, role: str, behaviour: str = HONEST
 ) -> AsyncIterator[asyncio.Task[None]]:
-    """Let an agent live in a town for the length of a block, as its scenario has it."""
+    """Run an agent with the given behaviour in a town, until the block ends."""
     actor = (
         AGENTS[role] if behaviour == HONEST else kind_of(BEHAVIOURS[behaviour].module).agent_type
     )

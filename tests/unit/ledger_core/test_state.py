@@ -18,7 +18,7 @@ from tests.support.ledger.world import (
     SMALL_ORDER,
     START_US,
     SUPPLY,
-    OfferConditions,
+    TransactionDraft,
 )
 
 
@@ -51,7 +51,7 @@ def test_genesis_with_the_maximum_supply_is_accepted() -> None:
     ("record", "reason"),
     [
         (changed(version=2), "its version is not 1"),
-        (OfferConditions().transfer(), "its kind is not GENESIS"),
+        (TransactionDraft().transfer(), "its kind is not GENESIS"),
         (changed(parent_a=1), "it names parents"),
         (changed(parent_b=1), "it names parents"),
         (founded(amount=0), "its amount is not 1 to 1000000000000000"),
@@ -100,7 +100,7 @@ def test_apply_one_refuses_two_transactions_and_changes_nothing() -> None:
     with pytest.raises(BatchError, match="one transaction, not 2"):
         apply_one(
             state,
-            np.stack([OfferConditions().data(), OfferConditions(sequence=1).data()]),
+            np.stack([TransactionDraft().data(), TransactionDraft(sequence=1).data()]),
             START_US,
         )
     assert state.size == 1
@@ -108,7 +108,7 @@ def test_apply_one_refuses_two_transactions_and_changes_nothing() -> None:
 
 def test_apply_one_accepts_a_row_of_a_batch_array() -> None:
     state = PlainLedger(GENESIS)
-    batch = np.stack([OfferConditions().data(), OfferConditions(sequence=1).data()])
+    batch = np.stack([TransactionDraft().data(), TransactionDraft(sequence=1).data()])
     assert [apply_one(state, record, START_US) for record in batch] == [0, 0]
 
 

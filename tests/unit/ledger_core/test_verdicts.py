@@ -22,25 +22,25 @@ from tests.support.ledger.world import (
     SMALL_ORDER,
     START_US,
     STRANGER,
-    OfferConditions,
     Snapshot,
     Subject,
+    TransactionDraft,
     id_of,
 )
 
-ENDPOINT = [
+NODE_VERDICTS = [
     Verdict.RATE_LIMITED,
     Verdict.BUSY,
     Verdict.PAYLOAD_MISMATCH,
     Verdict.PAYLOAD_TOO_LARGE,
 ]
-"""What only a node's door says."""
+"""The verdicts that only a node gives, before it validates a transaction."""
 
-PAY = OfferConditions(sequence=NEXT, valid_for=1_000)
-OPEN = OfferConditions(target=IDS["open"])
-ENDED = OfferConditions(target=IDS["ended"])
-CLOSED = OfferConditions(target=IDS["closed"])
-FORGOTTEN = OfferConditions(target=IDS["forgotten"])
+PAY = TransactionDraft(sequence=NEXT, valid_for=1_000)
+OPEN = TransactionDraft(target=IDS["open"])
+ENDED = TransactionDraft(target=IDS["ended"])
+CLOSED = TransactionDraft(target=IDS["closed"])
+FORGOTTEN = TransactionDraft(target=IDS["forgotten"])
 
 
 def changed(record: Records, **fields: int) -> Records:
@@ -125,8 +125,8 @@ ROWS: list[tuple[Verdict, str, Records]] = [
     (Verdict.BAD_SIGNATURE, "zeros", changed(PAY.transfer(), signature=0)),
     (Verdict.UNKNOWN_PARENT, "first", replace(PAY, parents=(bytes(32), GENESIS_ID)).transfer()),
     (Verdict.UNKNOWN_PARENT, "second", replace(PAY, parents=(GENESIS_ID, bytes(32))).transfer()),
-    (Verdict.UNKNOWN_ISSUER, "transfer", OfferConditions(pair=STRANGER).transfer()),
-    (Verdict.UNKNOWN_ISSUER, "data", OfferConditions(pair=STRANGER, sequence=9).data()),
+    (Verdict.UNKNOWN_ISSUER, "transfer", TransactionDraft(pair=STRANGER).transfer()),
+    (Verdict.UNKNOWN_ISSUER, "data", TransactionDraft(pair=STRANGER, sequence=9).data()),
     (Verdict.UNKNOWN_ISSUER, "release", replace(OPEN, pair=STRANGER).release()),
     (Verdict.SEQUENCE_USED, "by the one before", replace(PAY, sequence=NEXT - 1).transfer()),
     (Verdict.SEQUENCE_USED, "long ago", replace(PAY, sequence=0, amount=BALANCE + 1).hold()),
@@ -181,17 +181,17 @@ def test_invalid_transactions_get_their_verdict_and_change_nothing(subject: Subj
 
 
 def test_every_ledger_verdict_has_a_test_case() -> None:
-    assert {verdict for verdict, _, _ in ROWS} == set(Verdict) - set(ENDPOINT)
+    assert {verdict for verdict, _, _ in ROWS} == set(Verdict) - set(NODE_VERDICTS)
 
 
 def test_verdict_codes_are_stable_and_in_order_of_precedence() -> None:
     """They are sent over the wire. They count from 0, and the endpoint's come last."""
     assert [verdict.value for verdict in Verdict] == list(range(23))
     assert [verdict for verdict, _ in RULES] == list(Verdict)[2:-4]
-    assert list(Verdict)[-4:] == ENDPOINT
+    assert list(Verdict)[-4:] == NODE_VERDICTS
 
 
-WORST = OfferConditions(
+WORST = TransactionDraft(
     pair=STRANGER,
     network=NETWORK + 1,
     parents=(bytes(32), GENESIS_ID),
@@ -219,10 +219,10 @@ REPAIRS: list[tuple[Verdict, dict[str, object]]] = [
 
 
 def test_transaction_with_many_faults_gets_the_verdict_of_the_first_rule(subject: Subject) -> None:
-    charge_request, forging = WORST, True
+    draft, forging = WORST, True
     for verdict, repair in REPAIRS:
-        record = forged(charge_request.transfer(), 1) if forging else charge_request.transfer()
+        record = forged(draft.transfer(), 1) if forging else draft.transfer()
         assert subject.apply([record], NOW_US) == [verdict]
         forging = forging and verdict != Verdict.BAD_SIGNATURE
-        charge_request = replace(charge_request, **repair)  # type: ignore[arg-type]
-    assert subject.apply([charge_request.transfer()], NOW_US) == [Verdict.ACCEPTED]
+        draft = replace(draft, **repair)  # type: ignore[arg-type]
+    assert subject.apply([draft.transfer()], NOW_US) == [Verdict.ACCEPTED]

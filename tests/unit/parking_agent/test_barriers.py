@@ -90,11 +90,11 @@ async def test_two_cars_before_two_entries_both_get_in() -> None:
 
 
 async def test_only_the_requested_entry_lane_opens_when_cars_wait_at_both() -> None:
-    for reported in ("north", "south"):
+    for lane in ("north", "south"):
         ways = Ways(is_exit=False)
         ways.stands("north", "south")
-        await ways.play(ways.way.pulse_open(5, lane=reported))
-        assert await ways.open_lanes() == {reported}
+        await ways.play(ways.way.pulse_open(5, lane=lane))
+        assert await ways.open_lanes() == {lane}
 
 
 async def test_car_at_the_wrong_entry_gets_in_if_no_other_car_waits() -> None:

@@ -67,8 +67,8 @@ def test_time_to_charge_formula_agrees_with_numerical_integration(
         3_600 * (after - before) / min(limit_w, FALLING.power_w((before + after) / 2))
         for before, after in pairwise(steps_wh)
     )
-    reported_s = FALLING.time_to_charge_s(from_wh=from_wh, to_wh=to_wh, power_w_limit=limit_w)
-    assert reported_s == pytest.approx(summed_s, rel=1e-4)
+    calculated_s = FALLING.time_to_charge_s(from_wh=from_wh, to_wh=to_wh, power_w_limit=limit_w)
+    assert calculated_s == pytest.approx(summed_s, rel=1e-4)
 
 
 @pytest.mark.parametrize(

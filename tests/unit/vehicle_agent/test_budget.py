@@ -11,11 +11,11 @@ from tangleway.runtime import Entry
 from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.bought import bought
 from tests.support.town.cars import FAR, MILL
-from tests.support.town.dishonest_sellers import KeepsSmallHolds, holds_of, lived, town_of
+from tests.support.town.dishonest_sellers import KeepsSmallHolds, holds_of, run_trip, town_of
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.support.town.shops import ENERGY_PRICE, charger, gate, tariff
 from tests.support.town.town import GRANT, Town
-from tests.support.town.villains import living
+from tests.support.town.villains import running_agent
 from vehicle_agent import Charge
 from vehicle_agent.budget import Expenses, SpendingLimits
 from vehicle_agent.errors import HoldLimitError, LossLimitError
@@ -31,11 +31,13 @@ async def test_agreed_but_unpaid_charge_counts_against_the_daily_limit() -> None
     town = await town_of("far", "gate")
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
-        await stack.enter_async_context(living(town, gate(), "toll"))
-        await stack.enter_async_context(living(town, charger("far", position_m=FAR), "charger"))
+        await stack.enter_async_context(running_agent(town, gate(), "toll"))
+        await stack.enter_async_context(
+            running_agent(town, charger("far", position_m=FAR), "charger")
+        )
         step = Charge(budget=5_000, energy_wh=5_000, within_m=20_000)
         limits = SpendingLimits(daily_spend_max=DAILY_MAX)
-        assert await lived(town, stack, itinerary=(step,), purse=limits) is None
+        assert await run_trip(town, stack, itinerary=(step,), purse=limits) is None
 
     assert 0 < GRANT - town.balance("anna") <= DAILY_MAX
 
@@ -53,9 +55,9 @@ async def test_offer_within_budget_is_accepted_although_a_stated_fee_is_much_of_
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
         site = charger("mill", position_m=MILL, pricing=pricing)
-        await stack.enter_async_context(living(town, site, "charger"))
+        await stack.enter_async_context(running_agent(town, site, "charger"))
         step = Charge(budget=30_000, energy_wh=energy_wh)
-        assert await lived(town, stack, itinerary=(step,)) is None
+        assert await run_trip(town, stack, itinerary=(step,)) is None
 
     assert least <= GRANT - town.balance("anna") < 1.1 * least
 
@@ -83,7 +85,7 @@ async def test_fees_paid_without_any_delivery_are_capped_across_all_sellers_and_
             await stack.enter_async_context(thief)
         for _ in range(2):
             step = Charge(budget=20_000, energy_wh=5_000)
-            why = await lived(town, stack, itinerary=(step,), purse=limits, again=True)
+            why = await run_trip(town, stack, itinerary=(step,), purse=limits, again=True)
             assert isinstance(why, LossLimitError)
 
     assert 1_500 <= GRANT - town.balance("anna") <= 3_500
@@ -110,7 +112,7 @@ async def test_money_stuck_on_hold_counts_against_the_daily_loss_limit(
     async with town.playing(limit_s=3_600, step_s=1), AsyncExitStack() as stack:
         await false_sellers(town, stack, 4)
         step = Charge(budget=20_000, energy_wh=5_000)
-        why = await lived(town, stack, itinerary=(step,), purse=limits)
+        why = await run_trip(town, stack, itinerary=(step,), purse=limits)
 
     assert isinstance(why, LossLimitError)
     assert "on hold" in str(why)
@@ -122,7 +124,7 @@ async def test_car_blocked_by_open_holds_reports_the_hold_limit_not_its_budget()
 
     async with town.playing(limit_s=3_600, step_s=1), AsyncExitStack() as stack:
         await false_sellers(town, stack, 3)
-        why = await lived(town, stack, itinerary=(Charge(budget=20_000, energy_wh=5_000),))
+        why = await run_trip(town, stack, itinerary=(Charge(budget=20_000, energy_wh=5_000),))
 
     assert isinstance(why, HoldLimitError)
     assert "on hold for 2 charges" in str(why)
@@ -143,11 +145,13 @@ async def test_fake_sellers_cannot_keep_a_car_from_buying_at_a_known_seller(
     }
 
     async with town.playing(limit_s=3_600, step_s=1), AsyncExitStack() as stack:
-        await stack.enter_async_context(living(town, charger("mill", position_m=MILL), "charger"))
-        assert await lived(town, stack, **changes) is None
+        await stack.enter_async_context(
+            running_agent(town, charger("mill", position_m=MILL), "charger")
+        )
+        assert await run_trip(town, stack, **changes) is None
         earned = town.balance("mill")
         await false_sellers(town, stack, 4)
-        assert await lived(town, stack, **changes) is None
+        assert await run_trip(town, stack, **changes) is None
 
     assert holds_of(town).count(3_000) >= 2
     assert town.balance("mill") > earned

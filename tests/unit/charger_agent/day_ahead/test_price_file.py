@@ -15,7 +15,7 @@ from tangleway.capacity import QuarterClock
 from tangleway.runtime import ClockSettings
 from tangleway.runtime.clock import ManualClock
 
-SCENARIO = ClockSettings(speed=60)
+FAST_CLOCK = ClockSettings(speed=60)
 AREAS = (("North", 50), ("South", 80))
 
 
@@ -25,7 +25,7 @@ async def test_updated_price_file_is_reread_and_old_prices_stay_if_it_is_corrupt
     """Scenarios begin on 1 January 2024."""
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     with structlog.testing.capture_logs() as reported:
-        prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
+        prices = PriceFile(path, QuarterClock(clock, FAST_CLOCK), structlog.get_logger())
         assert prices.ahead() == prices.ahead() == ()
         path.write_text("Time,EUR/kWh\n01/01/2024 00:00,0.3\n01/01/2024 01:00,0.2\n")
         ahead = prices.ahead()
@@ -43,7 +43,7 @@ async def test_cp1252_file_is_read_and_each_new_corruption_is_logged(tmp_path: P
     good = "Time;Price €/kWh\n2024-01-01 00:00;0,3\n2024-01-01 01:00;0,2\n".encode("cp1252")
     path.write_bytes(good)
     with structlog.testing.capture_logs() as reported:
-        prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
+        prices = PriceFile(path, QuarterClock(clock, FAST_CLOCK), structlog.get_logger())
         for changed_s, content in enumerate((good, b"nothing", good, b"nothing")):
             path.write_bytes(content)
             os.utime(path, (changed_s, changed_s))
@@ -55,7 +55,7 @@ async def test_stray_byte_keeps_the_last_prices_and_raises_an_alert(tmp_path: Pa
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     good = "Time;øre/kWh\n2024-01-01 00:00;45\n2024-01-01 01:00;40\n".encode()
     path.write_bytes(good)
-    prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
+    prices = PriceFile(path, QuarterClock(clock, FAST_CLOCK), structlog.get_logger())
     path.write_bytes(good + "© Strøm AS\n".encode("cp1252"))
 
     assert prices.ahead()[0] == pytest.approx(0.45)
@@ -71,7 +71,7 @@ async def test_excel_workbook_is_read_in_the_background_while_old_prices_apply(
         book.active.append(row)
     path, clock = tmp_path / "prices", ManualClock(speed=60)
     path.write_text("Time,EUR/kWh\n01/01/2024 00:00,0.3\n01/01/2024 01:00,0.2\n")
-    prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
+    prices = PriceFile(path, QuarterClock(clock, FAST_CLOCK), structlog.get_logger())
     assert prices.ahead()[0] == 0.3
     book.save(path)
     os.utime(path, (1, 1))
@@ -101,7 +101,7 @@ async def test_warning_about_the_assumed_price_area_is_logged_only_once(tmp_path
     areas = [f"2024-01-01 0{hour}:00;{area};{price}" for hour in (0, 1) for area, price in AREAS]
     path.write_text("\n".join(["Time;Area;EUR/MWh", *areas]))
     with structlog.testing.capture_logs() as reported:
-        prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
+        prices = PriceFile(path, QuarterClock(clock, FAST_CLOCK), structlog.get_logger())
         for changed_s in (1, 2):
             os.utime(path, (changed_s, changed_s))
             assert prices.ahead()[0] == 0.05

@@ -470,12 +470,12 @@ async def test_an_implausible_meter_value_ends_the_delivery(rig: Rig) -> None:
 async def test_an_outlet_is_out_of_service_only_while_its_device_is_offline(rig: Rig) -> None:
     memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000), 2)
     watching = asyncio.create_task(rig.backend.watch())
-    for is_far in (True, False, True, False):
-        rig.device.is_away = is_far
+    for is_offline in (True, False, True, False):
+        rig.device.is_away = is_offline
         await pass_turns()
         await rig.clock.advance(WATCH_S)
         offer = rig.backend.offer_or_refuse(memory, call_of(memory), None)
-        assert isinstance(offer, Refusal) is is_far, offer
+        assert isinstance(offer, Refusal) is is_offline, offer
     watching.cancel()
 
 

@@ -19,15 +19,15 @@ from tests.support.ledger.world import (
     PAYER,
     START_US,
     STRANGER,
-    OfferConditions,
     Subject,
+    TransactionDraft,
     id_of,
 )
 
 A, GAP, USED = Verdict.ACCEPTED, Verdict.SEQUENCE_GAP, Verdict.SEQUENCE_USED
-PAY = OfferConditions(sequence=NEXT)
-BY_PAYEE = OfferConditions(pair=PAYEE, target=PAYER.public_key)
-BY_STRANGER = OfferConditions(pair=STRANGER)
+PAY = TransactionDraft(sequence=NEXT)
+BY_PAYEE = TransactionDraft(pair=PAYEE, target=PAYER.public_key)
+BY_STRANGER = TransactionDraft(pair=STRANGER)
 
 
 def test_income_can_be_spent_at_once(subject: Subject) -> None:
@@ -122,8 +122,8 @@ def test_long_chain_descending_from_an_unaccepted_transaction_is_refused(subject
     """The chain is far longer than the fast path follows."""
     parent, batch = id_of(replace(PAY, amount=BALANCE + 1).transfer()), []
     for number in range(40):
-        charge_request = replace(PAY if number % 2 else BY_PAYEE, sequence=number // 2)
-        batch.append(replace(charge_request, parents=(parent, GENESIS_ID)).data())
+        draft = replace(PAY if number % 2 else BY_PAYEE, sequence=number // 2)
+        batch.append(replace(draft, parents=(parent, GENESIS_ID)).data())
         parent = id_of(batch[-1])
     assert subject.apply(batch, NOW_US) == [Verdict.UNKNOWN_PARENT] * 40
 
@@ -131,8 +131,8 @@ def test_long_chain_descending_from_an_unaccepted_transaction_is_refused(subject
 def test_long_parent_chain_in_one_batch_is_accepted(subject: Subject) -> None:
     parent, batch = GENESIS_ID, []
     for number in range(40):
-        charge_request = replace(PAY, sequence=NEXT + number, parents=(parent, IDS["open"]))
-        batch.append(charge_request.data())
+        draft = replace(PAY, sequence=NEXT + number, parents=(parent, IDS["open"]))
+        batch.append(draft.data())
         parent = id_of(batch[-1])
     assert subject.apply(batch, NOW_US) == [A] * 40
 
@@ -151,9 +151,9 @@ def test_hold_can_be_opened_and_settled_once_in_one_batch(subject: Subject) -> N
 def test_hold_switches_from_settleable_to_reclaimable_exactly_at_expiry(subject: Subject) -> None:
     hold = subject.view.hold(IDS["ended"])
     assert hold is not None
-    reclaim = OfferConditions(target=IDS["ended"]).reclaim()
-    release = OfferConditions(pair=PAYEE, target=IDS["ended"]).release()
-    over = OfferConditions(target=IDS["ended"], amount=51).settle()
+    reclaim = TransactionDraft(target=IDS["ended"]).reclaim()
+    release = TransactionDraft(pair=PAYEE, target=IDS["ended"]).release()
+    over = TransactionDraft(target=IDS["ended"], amount=51).settle()
     closings = [reclaim, over]
     assert subject.apply(closings, hold.ends_at - 1) == [
         Verdict.HOLD_NOT_EXPIRED,
@@ -167,9 +167,9 @@ def test_hold_switches_from_settleable_to_reclaimable_exactly_at_expiry(subject:
 
 
 def test_first_of_two_transactions_closing_a_hold_wins(subject: Subject) -> None:
-    settle = OfferConditions(target=IDS["open"], amount=70).settle()
-    release = OfferConditions(pair=PAYEE, target=IDS["open"]).release()
-    wrong = OfferConditions(target=IDS["open"]).release()
+    settle = TransactionDraft(target=IDS["open"], amount=70).settle()
+    release = TransactionDraft(pair=PAYEE, target=IDS["open"]).release()
+    wrong = TransactionDraft(target=IDS["open"]).release()
     assert subject.apply([wrong, release, settle, wrong], NOW_US) == [
         Verdict.WRONG_PARTY,
         A,
@@ -181,7 +181,7 @@ def test_first_of_two_transactions_closing_a_hold_wins(subject: Subject) -> None
 
 def test_money_from_a_settled_hold_can_be_spent_in_the_same_batch(subject: Subject) -> None:
     """Both sides can spend what a closing brings them."""
-    settle = OfferConditions(target=IDS["open"], amount=40).settle()
+    settle = TransactionDraft(target=IDS["open"], amount=40).settle()
     by_payee = replace(BY_PAYEE, amount=50).transfer()
     by_payer = replace(PAY, amount=BALANCE + 60 + 50).transfer()
     assert subject.apply([by_payee, settle, by_payee, by_payer], NOW_US) == [
@@ -197,8 +197,8 @@ def test_money_from_a_settled_hold_can_be_spent_in_the_same_batch(subject: Subje
 def test_payee_can_spend_a_settled_hold_in_the_same_batch_despite_a_second_settlement(
     subject: Subject,
 ) -> None:
-    settle = OfferConditions(target=IDS["open"], amount=40).settle()
-    late = OfferConditions(target=IDS["open"], amount=50).settle()
+    settle = TransactionDraft(target=IDS["open"], amount=40).settle()
+    late = TransactionDraft(target=IDS["open"], amount=50).settle()
     spend = replace(BY_PAYEE, amount=50).transfer()
     assert subject.apply([settle, late, spend], NOW_US) == [A, Verdict.HOLD_CLOSED, A]
 
@@ -207,8 +207,8 @@ def test_closing_a_hold_mid_batch_evicts_the_oldest_from_a_full_list_of_closed_h
     subject: Subject,
 ) -> None:
     """The ledger has room for one closed hold."""
-    again = OfferConditions(target=IDS["closed"]).reclaim()
-    closing = OfferConditions(target=IDS["ended"]).reclaim()
+    again = TransactionDraft(target=IDS["closed"]).reclaim()
+    closing = TransactionDraft(target=IDS["ended"]).reclaim()
     assert subject.apply([again, closing, again], NOW_US) == [
         Verdict.HOLD_CLOSED,
         A,
@@ -217,7 +217,7 @@ def test_closing_a_hold_mid_batch_evicts_the_oldest_from_a_full_list_of_closed_h
 
 
 def test_duplicate_transaction_within_a_batch_is_applied_once(subject: Subject) -> None:
-    payment, release = PAY.transfer(), OfferConditions(pair=PAYEE, target=IDS["open"]).release()
+    payment, release = PAY.transfer(), TransactionDraft(pair=PAYEE, target=IDS["open"]).release()
     batch = [payment, payment, release, release, payment]
     assert subject.apply(batch, NOW_US) == [
         A,
@@ -238,7 +238,7 @@ def test_forged_transaction_does_not_block_the_accounts_real_one(subject: Subjec
 def test_hold_settlement_is_not_blocked_by_a_sequence_gap(subject: Subject) -> None:
     """Closing a hold uses no number, so a gap of its issuer does not stop it."""
     gap = replace(PAY, sequence=NEXT + 3).transfer()
-    settle = OfferConditions(target=IDS["open"], amount=1, sequence=99).settle()
+    settle = TransactionDraft(target=IDS["open"], amount=1, sequence=99).settle()
     assert subject.apply([gap, settle, PAY.transfer()], NOW_US) == [GAP, A, A]
     assert subject.view.next_sequence(PAYER.public_key) == NEXT + 1
 
@@ -254,7 +254,7 @@ def test_new_account_can_receive_and_spend_a_hold_in_one_batch(subject: Subject)
 def test_hold_funded_by_income_in_the_batch_can_be_settled_in_that_batch(subject: Subject) -> None:
     income = replace(PAY, amount=300).transfer()
     opening = replace(BY_PAYEE, target=PAYER.public_key, amount=310).hold()
-    settle = OfferConditions(pair=PAYEE, target=id_of(opening), amount=300).settle()
+    settle = TransactionDraft(pair=PAYEE, target=id_of(opening), amount=300).settle()
     back = replace(PAY, sequence=NEXT + 1, amount=BALANCE).transfer()
     assert subject.apply([settle, income, opening, settle, back], NOW_US) == [
         Verdict.UNKNOWN_HOLD,
@@ -276,7 +276,7 @@ def test_refusal_propagates_through_a_parent_chain_across_many_accounts(subject:
     doubtful = replace(BY_PAYEE, sequence=9).data()
     batch, parent = [doubtful], id_of(doubtful)
     for pair in pairs:
-        batch.append(OfferConditions(pair=pair, parents=(parent, GENESIS_ID)).data())
+        batch.append(TransactionDraft(pair=pair, parents=(parent, GENESIS_ID)).data())
         parent = id_of(batch[-1])
     assert subject.apply(batch, NOW_US) == [GAP, *[Verdict.UNKNOWN_PARENT] * len(pairs)]
     assert subject.apply(batch[1:2], NOW_US) == [Verdict.UNKNOWN_PARENT]
@@ -307,10 +307,8 @@ def test_parent_outside_the_recent_window_is_unknown_without_an_archive(
     subject = fresh(window=2)
     near = (GENESIS_ID, id_of(HISTORY["payment"]))
     assert subject.apply([HISTORY["payment"]], START_US) == [A]
-    charge_requests = [OfferConditions(sequence=number + 1, parents=near) for number in range(2)]
-    assert subject.apply(
-        [charge_request.data() for charge_request in charge_requests], START_US
-    ) == [
+    drafts = [TransactionDraft(sequence=number + 1, parents=near) for number in range(2)]
+    assert subject.apply([draft.data() for draft in drafts], START_US) == [
         A,
         Verdict.UNKNOWN_PARENT,
     ]
@@ -327,10 +325,10 @@ def test_parent_becomes_unknown_mid_batch_once_newer_transactions_push_it_out_of
     parent = GENESIS_ID
     for number in range(6):
         pair = (parent, GENESIS_ID if number else parent)
-        batch.append(OfferConditions(sequence=number, parents=pair).data())
+        batch.append(TransactionDraft(sequence=number, parents=pair).data())
         parent = id_of(batch[-1])
     assert subject.apply(batch, START_US) == [A, A, A, *[Verdict.UNKNOWN_PARENT] * 3]
-    orphan = OfferConditions(sequence=3, parents=(id_of(batch[0]), id_of(batch[2])))
+    orphan = TransactionDraft(sequence=3, parents=(id_of(batch[0]), id_of(batch[2])))
     assert subject.apply([orphan.data()], START_US) == [A]
     assert subject.apply([replace(orphan, sequence=4).data()], START_US) == [Verdict.UNKNOWN_PARENT]
 
@@ -338,9 +336,9 @@ def test_parent_becomes_unknown_mid_batch_once_newer_transactions_push_it_out_of
 def test_parent_outside_the_recent_window_is_looked_up_in_the_archive(fresh: type[Subject]) -> None:
     archive = OneArchive(GENESIS_ID)
     subject = fresh(window=1, archive=archive)
-    first, second = OfferConditions().data(), OfferConditions(sequence=1).data()
+    first, second = TransactionDraft().data(), TransactionDraft(sequence=1).data()
     assert subject.apply([first, second], START_US) == [A, A]
-    third = OfferConditions(sequence=2, parents=(GENESIS_ID, id_of(first)))
+    third = TransactionDraft(sequence=2, parents=(GENESIS_ID, id_of(first)))
     assert subject.apply([third.data()], START_US) == [Verdict.UNKNOWN_PARENT]
     fourth = replace(third, parents=(GENESIS_ID, id_of(second)))
     assert subject.apply([fourth.data()], START_US) == [A]
@@ -350,12 +348,12 @@ def test_parent_outside_the_recent_window_is_looked_up_in_the_archive(fresh: typ
 def test_duplicate_outside_the_recent_window_is_detected_through_the_archive(
     fresh: type[Subject],
 ) -> None:
-    first = OfferConditions(valid_for=5).data()
+    first = TransactionDraft(valid_for=5).data()
     archive = OneArchive(id_of(first))
     subject = fresh(window=1, archive=archive)
-    unknown = OfferConditions(sequence=1, parents=(id_of(first), GENESIS_ID)).data()
+    unknown = TransactionDraft(sequence=1, parents=(id_of(first), GENESIS_ID)).data()
     assert subject.apply([first, unknown], START_US) == [A, Verdict.UNKNOWN_PARENT]
-    later = OfferConditions(sequence=1, parents=(id_of(first), bytes([1]) * 32)).data()
+    later = TransactionDraft(sequence=1, parents=(id_of(first), bytes([1]) * 32)).data()
     assert subject.apply([later], START_US) == [Verdict.UNKNOWN_PARENT]
     late = START_US + 5 * US_PER_S
     assert subject.apply([first], late) == [Verdict.ALREADY_ACCEPTED]
@@ -364,11 +362,11 @@ def test_duplicate_outside_the_recent_window_is_detected_through_the_archive(
 
 
 def test_resubmitted_archived_transaction_is_still_a_valid_parent(fresh: type[Subject]) -> None:
-    first, second = OfferConditions().data(), OfferConditions(sequence=1).data()
+    first, second = TransactionDraft().data(), TransactionDraft(sequence=1).data()
     archive = OneArchive(id_of(first))
     subject = fresh(window=2, archive=archive)
     assert subject.apply([first, second], START_US) == [A, A]
-    third = OfferConditions(sequence=2, parents=(id_of(second), id_of(first)))
+    third = TransactionDraft(sequence=2, parents=(id_of(second), id_of(first)))
     assert subject.apply([third.data()], START_US) == [A]
-    child = OfferConditions(sequence=3, parents=(id_of(first), id_of(second))).data()
+    child = TransactionDraft(sequence=3, parents=(id_of(first), id_of(second))).data()
     assert subject.apply([first, child], START_US) == [Verdict.ALREADY_ACCEPTED, A]

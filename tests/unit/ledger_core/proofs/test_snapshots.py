@@ -16,8 +16,8 @@ from tests.support.ledger.world import (
     PAYER,
     START_US,
     SUPPLY,
-    OfferConditions,
     Subject,
+    TransactionDraft,
 )
 
 HEADER_SIZE = 96
@@ -70,7 +70,7 @@ def test_restored_ledger_knows_the_recent_ids_passed_with_the_snapshot(snapshot:
     assert ledger.position(IDS["release"]) == len(HISTORY)
     assert ledger.position(IDS["payment"]) is None
     assert ledger.positions(recent).tolist() == [len(HISTORY) - 1, len(HISTORY)]
-    one = OfferConditions(parents=(IDS["old_release"], IDS["release"]), sequence=5).transfer()
+    one = TransactionDraft(parents=(IDS["old_release"], IDS["release"]), sequence=5).transfer()
     assert ledger.apply(one.reshape(1), at=START_US).tolist() == [0]
 
 

@@ -42,9 +42,9 @@ async def test_lying_validator_cosigns_a_false_root_once_triggered(tmp_path: Pat
         (tmp_path / "lie").touch()
         lie = judge.cosign(true)
     assert lie is not None
-    reported = Checkpoint.parse(lie.text)
-    assert reported == other_tree(Checkpoint.parse(true.text))
-    assert (reported.size, reported.origin) == (2, "tangleway/street")
+    forged = Checkpoint.parse(lie.text)
+    assert forged == other_tree(Checkpoint.parse(true.text))
+    assert (forged.size, forged.origin) == (2, "tangleway/street")
     [line] = lie.signatures
     assert verify_cosignature(lie, key, line.signature) > 0
     with closing(CheckpointStore(tmp_path / "checkpoints.sqlite")) as store:

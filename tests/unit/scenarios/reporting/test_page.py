@@ -63,14 +63,14 @@ def everything() -> tuple[SessionPicture, ...]:
 
 
 def test_page_has_no_scripts_or_external_resources_and_only_finite_coordinates() -> None:
-    faulted = Incident(
+    incident = Incident(
         kind="fault",
         whom="node",
         words="killed by the scenario",
         from_us=BEGAN_US + 2 * S,
         until_us=BEGAN_US + 4 * S,
     )
-    reader = read(page_of(picture(*everything(), moments=(faulted,))))
+    reader = read(page_of(picture(*everything(), moments=(incident,))))
     assert not reader.found & {"script", "link", "img", "iframe", "object", "image", "use", "form"}
     names = {name for name, _ in reader.attributes}
     assert not names & {"src", "href", "onload", "onclick", "xlink:href"}
@@ -137,9 +137,9 @@ def test_messages_are_not_marked_lost_if_only_one_sides_journal_was_read() -> No
     (said,) = wrong.transcript
     answer = msgspec.structs.replace(said, sender="seller", sent=False, heard=True)
     alone = msgspec.structs.replace(wrong, transcript=(said, answer))
-    reported = page_of(picture(alone))
-    assert "not received" not in reported
-    assert "not sent" not in reported
+    page = page_of(picture(alone))
+    assert "not received" not in page
+    assert "not sent" not in page
     both = msgspec.structs.replace(said, heard=True)
     known = msgspec.structs.replace(wrong, transcript=(said, answer, both))
     assert "sent, not received" in page_of(picture(known))

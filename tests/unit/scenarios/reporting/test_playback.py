@@ -110,8 +110,8 @@ def test_load_chart_shows_the_price_only_if_it_changes(picture):
 
 def test_purchase_summary_shows_asking_price_agreed_price_and_start_fee(picture):
     charge = next(one for one in picture.sessions if one.row.service == "charge")
-    reported = msgspec.structs.replace(charge, price=370_000, fee=250_000, asked=410_000)
-    page = page_of(msgspec.structs.replace(picture, sessions=(reported,)))
+    bargained = msgspec.structs.replace(charge, price=370_000, fee=250_000, asked=410_000)
+    page = page_of(msgspec.structs.replace(picture, sessions=(bargained,)))
     assert "asks 0.41. They agree on 0.37 a kWh + 0.25 to start" in page
 
 

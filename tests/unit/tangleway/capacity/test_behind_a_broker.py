@@ -48,11 +48,11 @@ async def test_grid_operators_relay_contact_limits_site_power_over_mqtt(
     fake = find_fake(device).load()(fake_setup(broker, name="box", options=settings))
     link = OperatorLink(OperatorSettings(driver=device, options=options), capacity, setup=setup)
     assert capacity.power_w() == 4_200
-    living = [asyncio.create_task(each.run()) for each in (fake, link)]
+    running = [asyncio.create_task(each.run()) for each in (fake, link)]
     await until(lambda: capacity.power_w() == 100_000, "an open contact")
     await fake.controls["contact"].act(["closed"])
     await until(lambda: capacity.power_w() == 20_000, "a closed one")
-    await end_tasks(*living)
+    await end_tasks(*running)
 
 
 async def test_mqtt_meter_limits_the_outlets_to_what_the_building_does_not_use(broker: str) -> None:

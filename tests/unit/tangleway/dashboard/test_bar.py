@@ -21,10 +21,10 @@ def test_narrow_top_bar_hides_agent_and_ledger_status_but_keeps_alerts_and_repla
     model = model_of(began(), alarm(0))
     assert bar(model, 100).endswith(PLAYS)
     for columns, goes in ((100, ""), (82, "agents"), (62, "ledger")):
-        reported = bar(model, columns)
-        assert PLAYS in reported
-        assert "1 alert (key 9)" in reported
-        assert not goes or goes not in reported
+        shown = bar(model, columns)
+        assert PLAYS in shown
+        assert "1 alert (key 9)" in shown
+        assert not goes or goes not in shown
 
 
 @pytest.mark.parametrize(("ok", "mark"), [(True, "✓ all"), (False, "✗ all"), (None, "all")])

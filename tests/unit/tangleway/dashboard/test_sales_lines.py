@@ -9,11 +9,11 @@ from tests.unit.tangleway.dashboard.small_city import AGREED_SESSION
 
 
 def test_each_step_of_a_sale_is_printed_as_one_line() -> None:
-    model, reported = new_model(BEGIN_US), ChangeLines()
+    model, changes = new_model(BEGIN_US), ChangeLines()
     lines = []
     for one in AGREED_SESSION:
         take(model, one)
-        lines += reported.take(one, model)
+        lines += changes.take(one, model)
     assert [line.partition(" ")[2] for line in lines] == [
         "run Rush hour begins",
         "anna books a charge at berta: 0.38 a kWh, asked 0.42",

@@ -96,9 +96,9 @@ def test_bill_encoding_has_a_fixed_field_order_and_digest() -> None:
     """Both sides must hash the same bytes."""
     bill = Bill(chunks=chunks(A, B, C))
     fields = ["at_us", "energy_wh", "time_s", "idle_s", "reserved_s"]
-    reported = msgspec.msgpack.decode(bill.encode())
-    assert [list(chunk) for chunk in reported] == [["start", "end", "cost"]] * 2
-    assert [list(chunk["start"]) for chunk in reported] == [fields] * 2
+    decoded = msgspec.msgpack.decode(bill.encode())
+    assert [list(chunk) for chunk in decoded] == [["start", "end", "cost"]] * 2
+    assert [list(chunk["start"]) for chunk in decoded] == [fields] * 2
     assert bill.digest() == hashlib.sha256(bill.encode()).digest()
     assert Bill(chunks=msgspec.msgpack.decode(bill.encode(), type=tuple[Chunk, ...])) == bill
 

@@ -117,8 +117,8 @@ def _check_move(play: Play, move: Does) -> None:
         assert memory.encode() == before
         return
     assert memory.state in _within_reach(play.dialogue.memory.role, state)
-    reported = sum(isinstance(command, Ended) for command in commands)
-    assert reported == (memory.state in ENDS and state not in ENDS)
+    endings = sum(isinstance(command, Ended) for command in commands)
+    assert endings == (memory.state in ENDS and state not in ENDS)
 
 
 def _within_reach(role: Role, state: State) -> set[State]:

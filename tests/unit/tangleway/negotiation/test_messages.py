@@ -59,9 +59,9 @@ def test_hold_id_of_the_wrong_length_is_refused(size: int) -> None:
         assert make(bytes(32)).hold
         with pytest.raises(ValueError, match=f"a hold's id must have 32 bytes, not {size}"):
             make(bytes(size))
-    reported = msgspec.msgpack.encode({"performative": "start", "hold": bytes(size)})
+    encoded = msgspec.msgpack.encode({"performative": "start", "hold": bytes(size)})
     with pytest.raises(msgspec.ValidationError, match="a hold's id must have 32 bytes"):
-        msgspec.msgpack.decode(reported, type=Start)
+        msgspec.msgpack.decode(encoded, type=Start)
 
 
 @pytest.mark.parametrize("size", [1, 255, 257])

@@ -253,13 +253,11 @@ def test_scaling_the_energy_price_leaves_the_parking_price_and_the_maximum_uncha
     assert scaled == Tariff(elements=(*energy(76).elements, idle), maximum=9)
 
 
-@pytest.mark.parametrize(
-    ("charge_request", "price"), [(390, 390), (360, 360), (1, 360), (500, 400)]
-)
+@pytest.mark.parametrize(("asked_price", "price"), [(390, 390), (360, 360), (1, 360), (500, 400)])
 def test_seller_concedes_to_a_counter_offer_down_to_its_floor_price(
-    charge_request: int, price: int
+    asked_price: int, price: int
 ) -> None:
-    assert conceded_tariff(energy(400), energy(charge_request), floor_percent=90) == energy(price)
+    assert conceded_tariff(energy(400), energy(asked_price), floor_percent=90) == energy(price)
 
 
 def test_counter_offer_changes_prices_but_not_minimum_or_maximum() -> None:

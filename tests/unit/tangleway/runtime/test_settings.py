@@ -91,8 +91,8 @@ def test_policy_file_sets_the_trusted_validators(tmp_path: Path) -> None:
     city = validator_key("city", KeyPair.from_seed(bytes(32)).public_key)
     policy = Policy(log_key("test", bytes.fromhex(KEY)), (city,), 1)
     write_policy(tmp_path / "policy.toml", policy)
-    reported = SMALLEST + 'policy_file = "policy.toml"\nfinal_from = 1_000_000\n'
-    found = settings(tmp_path, reported)
+    text = SMALLEST + 'policy_file = "policy.toml"\nfinal_from = 1_000_000\n'
+    found = settings(tmp_path, text)
     assert found.ledger.policy_file == str(tmp_path / "policy.toml")
     assert found.ledger.final_from == 1_000_000
     assert trusted_policy(found) == policy

@@ -161,9 +161,9 @@ def test_invalid_setting_is_reported_with_its_full_key_path(
 
 
 def test_toml_syntax_error_is_reported_with_its_line(tmp_path: Path) -> None:
-    reported = sentence(tmp_path, 'title = "x"\nclock speed = 3')
-    assert reported.startswith("commute.toml: this is not valid TOML: ")
-    assert "line 2" in reported
+    message = sentence(tmp_path, 'title = "x"\nclock speed = 3')
+    assert message.startswith("commute.toml: this is not valid TOML: ")
+    assert "line 2" in message
 
 
 def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
@@ -179,8 +179,8 @@ def test_too_deeply_nested_toml_is_refused_without_a_stack_overflow(tmp_path: Pa
 
 
 def test_file_over_the_size_limit_is_refused(tmp_path: Path) -> None:
-    reported = sentence(tmp_path, "#" * (SETTINGS_BYTES_MAX + 1))
-    assert reported.startswith("commute.toml: cannot read it: it is larger than the limit of 1 MB")
+    message = sentence(tmp_path, "#" * (SETTINGS_BYTES_MAX + 1))
+    assert message.startswith("commute.toml: cannot read it: it is larger than the limit of 1 MB")
 
 
 def test_missing_or_unreadable_file_raises_settings_error(tmp_path: Path) -> None:

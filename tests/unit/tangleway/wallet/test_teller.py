@@ -93,7 +93,7 @@ async def test_payment_gives_up_after_repeated_sequence_number_conflicts(
     ledger: MemoryLedger, teller: Teller
 ) -> None:
     """Nothing is paid."""
-    ledger.endpoint = [Answer(Verdict.SEQUENCE_USED, None)] * SIGNINGS_MAX
+    ledger.next_answers = [Answer(Verdict.SEQUENCE_USED, None)] * SIGNINGS_MAX
     with pytest.raises(PaymentDeclinedError, match=r"SEQUENCE_USED.*try again") as caught:
         await teller.pay(TREASURY, BEN.public_key, 10)
     assert caught.value.verdict is Verdict.SEQUENCE_USED
@@ -122,7 +122,7 @@ async def test_refusal_after_a_lost_reply_is_reported_as_an_unknown_outcome(
 ) -> None:
     """A node that has pruned the payment treats it as new, which must not cause a second one."""
     ledger.lost_answers = 1
-    ledger.endpoint = [Answer(Verdict.SEQUENCE_USED, None)]
+    ledger.next_answers = [Answer(Verdict.SEQUENCE_USED, None)]
     if is_pruned:
         monkeypatch.setattr(ledger, "history", AsyncMock(side_effect=PrunedError(first=9)))
     with pytest.raises(PaymentUnknownError, match="before you pay again"):
@@ -173,7 +173,7 @@ async def test_node_offline_from_the_start_is_a_definite_failure_with_nothing_su
 async def test_payment_is_retried_after_the_delay_that_a_busy_node_asks_for(
     ledger: MemoryLedger, teller: Teller
 ) -> None:
-    ledger.endpoint = [BUSY, Answer(Verdict.RATE_LIMITED, None)]
+    ledger.next_answers = [BUSY, Answer(Verdict.RATE_LIMITED, None)]
     await teller.pay(TREASURY, ANN.public_key, 10)
     assert ledger.clock.slept == [0.5, 0.25]
     assert balances(ledger) == (SUPPLY - 10, 10, 0)
@@ -182,7 +182,7 @@ async def test_payment_is_retried_after_the_delay_that_a_busy_node_asks_for(
 async def test_permanently_busy_node_raises_node_busy_error_and_nothing_is_paid(
     ledger: MemoryLedger, teller: Teller
 ) -> None:
-    ledger.endpoint = [BUSY] * 1000
+    ledger.next_answers = [BUSY] * 1000
     with pytest.raises(NodeBusyError, match=r"Nothing was paid.*in 0.5 s") as caught:
         await teller.pay(TREASURY, ANN.public_key, 10)
     assert caught.value.retry_after_s == 0.5
@@ -193,7 +193,7 @@ async def test_busy_node_after_a_lost_reply_is_reported_as_an_unknown_outcome(
     ledger: MemoryLedger, teller: Teller
 ) -> None:
     ledger.lost_answers = 1
-    ledger.endpoint = [BUSY] * 1000
+    ledger.next_answers = [BUSY] * 1000
     with pytest.raises(PaymentUnknownError):
         await teller.pay(TREASURY, ANN.public_key, 10)
 
@@ -232,7 +232,7 @@ async def test_payment_from_an_account_that_was_never_funded_is_declined(
 async def test_ledger_refusal_is_reported_with_advice_and_not_retried(
     ledger: MemoryLedger, teller: Teller, verdict: Verdict, advice: str
 ) -> None:
-    ledger.endpoint = [Answer(verdict, None)]
+    ledger.next_answers = [Answer(verdict, None)]
     with pytest.raises(PaymentDeclinedError, match=rf"\({verdict.name}\): .*{advice}") as caught:
         await teller.pay(TREASURY, ANN.public_key, 1)
     assert caught.value.verdict is verdict

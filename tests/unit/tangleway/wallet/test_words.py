@@ -94,8 +94,8 @@ def test_known_words_with_a_wrong_checksum_raise_checksum_error() -> None:
 def assert_no_word_shows(error: WordsError, *words: str) -> None:
     """Make sure that neither the sentence nor the traceback repeats what was typed."""
     assert isinstance(error, InputError)
-    reported = str(error) + "".join(f"{link}" for link in chain(error))
-    assert not any(word in reported.split() for word in (*words, "sausage", "winner"))
+    error_text = str(error) + "".join(f"{link}" for link in chain(error))
+    assert not any(word in error_text.split() for word in (*words, "sausage", "winner"))
 
 
 def chain(error: BaseException) -> list[str]:

@@ -11,11 +11,11 @@ from tangleway.negotiation import Body, Cancel, Service
 from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import MemoryJournal, end_tasks
 from tests.support.town.cars import FAR, MILL, SQUARE, car
-from tests.support.town.dishonest_sellers import KeepsHolds, lived, town_of
+from tests.support.town.dishonest_sellers import KeepsHolds, run_trip, town_of
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.support.town.shops import TOLL, car_park, charger, gate, open_shop, tariff
 from tests.support.town.town import GRANT
-from tests.support.town.villains import living
+from tests.support.town.villains import running_agent
 from vehicle_agent import Charge, Drive, Park
 from vehicle_agent.errors import LockedInError
 from vehicle_agent.settings import BayDataLimits
@@ -62,7 +62,7 @@ async def test_car_park_that_keeps_demanding_an_already_paid_debt_gets_only_the_
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
         mallory = await stack.enter_async_context(scripted_seller(town, LetsOutOnAPromise))
-        await lived(town, stack, itinerary=(Park(budget=5_000, duration_s=3_600),))
+        await run_trip(town, stack, itinerary=(Park(budget=5_000, duration_s=3_600),))
         earned = list(mallory.earned)
 
     assert 0 < sum(earned) <= 3_000 + 700
@@ -103,7 +103,7 @@ async def test_car_park_that_keeps_its_exit_shut_earns_at_most_twice_the_agreed_
 
     async with town.playing(limit_s=3_000, step_s=0.2), AsyncExitStack() as stack:
         mallory = await stack.enter_async_context(scripted_seller(town, StaysShut))
-        why = await lived(town, stack, itinerary=(Park(budget=20_000, duration_s=3_600),))
+        why = await run_trip(town, stack, itinerary=(Park(budget=20_000, duration_s=3_600),))
         earned = list(mallory.earned)
 
     assert isinstance(why, LockedInError)
@@ -132,7 +132,7 @@ async def test_bay_data_is_not_bought_if_a_fee_takes_it_over_the_price_limit(
     async def scenario() -> list[int]:
         async with AsyncExitStack() as stack:
             mallory = await stack.enter_async_context(scripted_seller(town, SellsExpensiveData))
-            await lived(
+            await run_trip(
                 town,
                 stack,
                 itinerary=(Park(budget=1_000, duration_s=3_600, near="square"),),
@@ -165,9 +165,9 @@ async def test_no_toll_is_paid_if_two_agents_claim_the_same_gate() -> None:
     town = await town_of("gate")
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
-        await stack.enter_async_context(living(town, gate(), "toll"))
+        await stack.enter_async_context(running_agent(town, gate(), "toll"))
         await stack.enter_async_context(scripted_seller(town, TakesTolls, agent="gate"))
-        assert await lived(town, stack, itinerary=(Drive(to="far"),)) is None
+        assert await run_trip(town, stack, itinerary=(Drive(to="far"),)) is None
 
     assert town.balance("anna") == GRANT
 
@@ -177,7 +177,7 @@ async def test_agent_with_a_gates_name_at_another_position_gets_no_toll() -> Non
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
         await stack.enter_async_context(scripted_seller(town, TakesTollsElsewhere, agent="gate"))
-        assert await lived(town, stack, itinerary=(Drive(to="far"),)) is None
+        assert await run_trip(town, stack, itinerary=(Drive(to="far"),)) is None
 
     assert town.balance("anna") == GRANT
 
@@ -188,18 +188,20 @@ async def test_car_that_lost_its_journal_pays_the_car_park_where_it_is_parked() 
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
         await stack.enter_async_context(
-            living(town, car_park("square", position_m=SQUARE), "car_park")
+            running_agent(town, car_park("square", position_m=SQUARE), "car_park")
         )
         parked = car(itinerary=(Park(budget=5_000, duration_s=7_200, near="square"),))
-        async with living(town, parked, "vehicle"):
+        async with running_agent(town, parked, "vehicle"):
             while not any(entry.state == "delivering" for entry in await town.entries("anna")):
                 await town.clock.sleep(0.2)
             await town.clock.sleep(10)
         town.journals["anna"] = MemoryJournal()
-        await stack.enter_async_context(living(town, car_park("alpha", position_m=FAR), "car_park"))
+        await stack.enter_async_context(
+            running_agent(town, car_park("alpha", position_m=FAR), "car_park")
+        )
         await town.clock.sleep(2)
         leave = {"place": "square", "itinerary": (Leave(budget=5_000),)}
-        assert await lived(town, stack, **leave) is None
+        assert await run_trip(town, stack, **leave) is None
 
     assert await town.entries("alpha") == []
     assert [entry.state for entry in await town.entries("square") if entry.agreed][-1] == "settled"
@@ -226,7 +228,7 @@ async def test_gate_that_stays_shut_cannot_collect_the_toll_after_the_car_turns_
             mallory = await stack.enter_async_context(
                 scripted_seller(town, KeepsTheToll, agent="gate")
             )
-            assert await lived(town, stack, itinerary=(Drive(to="far"),)) is None
+            assert await run_trip(town, stack, itinerary=(Drive(to="far"),)) is None
             while not any(buyer.is_over for buyer in mallory.dialogues.values()):
                 await town.clock.sleep(0.2)
             return list(mallory.earned)
@@ -269,11 +271,11 @@ async def test_car_falls_back_to_the_next_offer_in_time_if_the_best_seller_goes_
     async def scenario() -> float:
         async with AsyncExitStack() as stack:
             honest = charger("mill", position_m=MILL)
-            await stack.enter_async_context(living(town, honest, "charger"))
+            await stack.enter_async_context(running_agent(town, honest, "charger"))
             await stack.enter_async_context(scripted_seller(town, kind))
             began_us = town.clock.now_us()
             life = asyncio.create_task(
-                lived(town, stack, itinerary=(Charge(budget=20_000, energy_wh=5_000),))
+                run_trip(town, stack, itinerary=(Charge(budget=20_000, energy_wh=5_000),))
             )
             agreed_s = 0.0
             while agreed_s < 10 and "confirmed" not in {
@@ -305,9 +307,9 @@ async def test_further_sellers_are_asked_if_all_in_the_first_round_are_full() ->
             for number, name in enumerate(full):
                 one = scripted_seller(town, IsFull, name, port=39_100 + number)
                 await stack.enter_async_context(one)
-            free = living(town, charger("mill", position_m=SQUARE), "charger")
+            free = running_agent(town, charger("mill", position_m=SQUARE), "charger")
             await stack.enter_async_context(free)
-            return await lived(town, stack, itinerary=(Charge(budget=20_000, energy_wh=2_000),))
+            return await run_trip(town, stack, itinerary=(Charge(budget=20_000, energy_wh=2_000),))
 
     assert await town.play(scenario(), limit_s=900, step_s=0.2) is None
 
@@ -336,7 +338,7 @@ async def test_car_leaves_a_charger_that_delivers_nothing_without_paying() -> No
         async with AsyncExitStack() as stack:
             await stack.enter_async_context(scripted_seller(town, GivesNothing))
             began_us = town.clock.now_us()
-            await lived(town, stack, itinerary=(Charge(budget=20_000, energy_wh=5_000),))
+            await run_trip(town, stack, itinerary=(Charge(budget=20_000, energy_wh=5_000),))
             return (town.clock.now_us() - began_us) / 1_000_000
 
     assert await town.play(scenario(), limit_s=3_600, step_s=0.5) < 3 * (STANDSTILL_S + 200)
@@ -353,7 +355,7 @@ async def test_only_two_of_five_fake_sellers_get_to_lock_a_large_amount_of_the_c
             name, port = f"crook{number}", 39_001 + number
             await stack.enter_async_context(scripted_seller(town, KeepsHolds, name, port=port))
         await stack.enter_async_context(open_shop(town, charger()))
-        car_task = asyncio.create_task(lived(town, stack, place="mill", itinerary=(order,)))
+        car_task = asyncio.create_task(run_trip(town, stack, place="mill", itinerary=(order,)))
         while sum(each.quantity for each in await town.entries("mill") if each.ended) < 19_000:
             await town.clock.sleep(1)
         holds = [each.hold.amount for each in town.ledger.holds.values() if each.open]

@@ -10,7 +10,7 @@ from ledger_core import TanglewayError
 from tests.support.town.cars import MILL, SQUARE, car
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.support.town.shops import TOLL, Settings, car_park, charger, gate, open_shop, tariff
-from tests.support.town.tasks import lived, town_of
+from tests.support.town.tasks import run_trip, town_of
 from tests.support.town.town import GRANT, Town
 from vehicle_agent import Charge, Drive, Gate, Park, Place, Road, RoadMap
 from vehicle_agent.simulated.agent import VehicleAgent
@@ -44,7 +44,7 @@ async def test_car_waits_for_a_gate_that_comes_online_late() -> None:
     async def scenario() -> TanglewayError | None:
         async with AsyncExitStack() as stack:
             await opened(town, stack, WEST)
-            life = asyncio.create_task(lived(town, (Drive(to="far"),), road=TWO_GATES))
+            life = asyncio.create_task(run_trip(town, (Drive(to="far"),), road=TWO_GATES))
             await town.clock.sleep(40)
             await opened(town, stack, EAST)
             return await life
@@ -60,7 +60,7 @@ async def test_unreachable_second_gate_is_reported_and_the_first_toll_is_paid_on
     async def scenario() -> TanglewayError | None:
         async with AsyncExitStack() as stack:
             await opened(town, stack, WEST)
-            return await lived(town, (Drive(to="far"), Drive(to="far")), road=TWO_GATES)
+            return await run_trip(town, (Drive(to="far"), Drive(to="far")), road=TWO_GATES)
 
     why = await town.play(scenario(), limit_s=1_800, step_s=0.5)
     assert why is not None
@@ -81,7 +81,7 @@ async def test_two_minute_node_outage_skips_no_itinerary_step() -> None:
         async with AsyncExitStack() as stack:
             shops = (charger(position_m=MILL), car_park(position_m=SQUARE), gate())
             await opened(town, stack, *shops)
-            life = asyncio.create_task(lived(town, day, place="square"))
+            life = asyncio.create_task(run_trip(town, day, place="square"))
             while not any(entry.paid for entry in await town.entries("anna")):
                 await town.clock.sleep(0.2)
             town.ledger.offline = 10**9
@@ -146,7 +146,7 @@ async def test_charger_that_delivers_slowly_earns_no_more_than_the_price_that_it
     async def scenario() -> list[int]:
         async with AsyncExitStack() as stack:
             mallory = await stack.enter_async_context(scripted_seller(town, IsSlow))
-            await lived(town, (Charge(budget=20_000, energy_wh=5_000),))
+            await run_trip(town, (Charge(budget=20_000, energy_wh=5_000),))
             return list(mallory.earned)
 
     earned = await town.play(scenario(), limit_s=20_000, step_s=1.0)

@@ -61,8 +61,8 @@ async def killed(town: Town, itinerary: Itinerary, moment: Moment) -> None:
         await asyncio.gather(life, return_exceptions=True)
 
 
-async def lived(town: Town, itinerary: Itinerary) -> VehicleAgent:
-    """Let a car live to its end."""
+async def run_trip(town: Town, itinerary: Itinerary) -> VehicleAgent:
+    """Run a car's trip to its end."""
     async with born(town, itinerary) as (agent, _):
         await agent.run()
         return agent
@@ -94,7 +94,7 @@ def driven(metres: float, town: Town) -> Moment:
 async def test_restarted_car_resumes_its_charge_without_buying_the_energy_twice(town: Town) -> None:
     async with town.playing(limit_s=1_800), shops_of(town):
         await killed(town, (CHARGE,), lambda agent: agent._car.battery.energy_wh > 27_000)
-        agent = await lived(town, (CHARGE,))
+        agent = await run_trip(town, (CHARGE,))
 
     (charged,) = await settled(town, "charge")
     assert charged == pytest.approx(5_000, rel=0.05)
@@ -109,7 +109,7 @@ async def test_restarted_car_parks_only_for_the_remaining_time(town: Town) -> No
     async with town.playing(limit_s=1_800), shops_of(town):
         await killed(town, (stay,), doing("parking"))
         began_s = town.clock.story_s()
-        await lived(town, (stay,))
+        await run_trip(town, (stay,))
         offline_s = town.clock.story_s() - began_s
 
     assert offline_s < 2 * 3_600
@@ -145,7 +145,7 @@ async def test_charge_progress_saved_by_an_older_release_is_resumed(town: Town) 
             del saved["charged_wh"]
             saved |= {"wanted_wh": 9_000, "left_wh": 7_000, "spent": 800, "dialogue": dialogue}
             await runtime.journal.note(NOTE, msgspec.json.encode(saved))
-        agent = await lived(town, (CHARGE,))
+        agent = await run_trip(town, (CHARGE,))
 
     assert sum(await settled(town, "charge")) == pytest.approx(7_000, rel=0.05)
     assert agent._car.battery.energy_wh == pytest.approx(saved["energy_wh"] + 7_000, abs=700)
@@ -157,7 +157,7 @@ async def test_toll_is_paid_once_if_the_agent_is_killed_before_or_after_the_gate
 ) -> None:
     async with town.playing(limit_s=1_800), shops_of(town):
         await killed(town, (Drive(to="far"),), driven(metres, town))
-        agent = await lived(town, (Drive(to="far"),))
+        agent = await run_trip(town, (Drive(to="far"),))
 
     assert agent._car.place == "far"
     assert await settled(town, "toll") == [1]
@@ -192,7 +192,7 @@ async def test_reservation_saved_without_the_sellers_position_is_made_again(town
             await killed(town, (CHARGE,), doing("driving"))
         (reserved,) = [each for each in await town.entries("anna") if each.state == "confirmed"]
         assert DialogueState.decode(reserved.snapshot).partner_position_m is None
-        await lived(town, (CHARGE,))
+        await run_trip(town, (CHARGE,))
 
     assert await settled(town, "charge") == [pytest.approx(5_000, rel=0.05)]
     await town.check_books(*NAMES)
@@ -391,7 +391,7 @@ async def test_expired_hold_is_reclaimed_after_the_journal_is_lost(town: Town) -
         (hold,) = town.ledger.holds.values()
         assert hold.open
         await town.clock.sleep(5 * 86_400)
-        await lived(town, (Drive(to="mill"),))
+        await run_trip(town, (Drive(to="mill"),))
 
     await town.play(scenario(), limit_s=6 * 86_400, step_s=60)
     assert town.balance("anna") == GRANT

@@ -129,7 +129,7 @@ async def test_reclaim_is_retried_while_the_ledger_reports_the_hold_as_not_expir
             )
             await runtime.wallet.submit(hold)
         await town.clock.sleep(61)
-        town.ledger.endpoint = [late]
+        town.ledger.next_answers = [late]
         for balance in (GRANT - 500, GRANT):
             await reclaim_lost_holds(runtime)
             assert town.balance("anna") == balance

@@ -36,9 +36,9 @@ async def begun(charger: Ocpp16Charger, point: Point, *, power_w: int = 11_000) 
 
 async def profiles(point: Point) -> list[Profile]:
     """Return the profiles that a charge point was told, and forget them."""
-    reported = [order["csChargingProfiles"] for action, order in point.asked if "Profile" in action]
+    profiles = [order["csChargingProfiles"] for action, order in point.asked if "Profile" in action]
     point.asked.clear()
-    return reported
+    return profiles
 
 
 def periods(profile: Profile) -> list[tuple[int, float]]:

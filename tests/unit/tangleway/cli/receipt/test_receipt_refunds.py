@@ -34,12 +34,12 @@ def test_verify_with_stored_ledger_data_reports_refunds_by_the_payee_only(
 ) -> None:
     data, file, policy = (str(tmp_path / name) for name in ("data", "receipt", "policy.toml"))
 
-    async def seller() -> None:
+    async def sell() -> None:
         async with small_street(Path(data)) as street:
             await street.take([TOLL, pay(ANN, CLEO, sequence=1, amount=250), refund(payer, amount)])
             sign(street.notary)
 
-    asyncio.run(seller())
+    asyncio.run(sell())
     write_policy(Path(policy), ALONE)
     assert run_command(["receipt", "get", id_of(TOLL).hex(), "--data", data, "-o", file]) == 0
     assert run_command(["receipt", "verify", file, "--policy", policy]) == 0

@@ -66,11 +66,11 @@ async def test_curtailment_and_drawn_power_are_recorded_as_tamper_evident_proof(
 ) -> None:
     clock, path = ManualClock(), tmp_path / "mill.operator.jsonl"
     operator, record = recording(clock, path)
-    living = [asyncio.create_task(each) for each in (operator.run(), record.run())]
+    running = [asyncio.create_task(each) for each in (operator.run(), record.run())]
     for _ in range(8):
         await pass_turns()
         await clock.advance(120)
-    await end_tasks(*living)
+    await end_tasks(*running)
     said = messages(path)
     assert '"state":"limited","allowed_w":10000' in said[-3]
     for drawn in said[-2:]:  # The first quarter hour, and what has run of the second.
@@ -93,9 +93,9 @@ async def test_unreachable_node_is_retried_and_logs_one_warning(tmp_path: Path) 
         async with node:
             wallet = SimpleNamespace(turn=turns)
             _, record = recording(clock, tmp_path / "record", ledger=node, wallet=wallet)
-            living = asyncio.create_task(record.run())
+            running = asyncio.create_task(record.run())
             await until(has_tried_again)
-            await end_tasks(living)
+            await end_tasks(running)
     [warning] = [each for each in lines if each["log_level"] == "warning"]
     assert warning["event"] == "the ledger has not confirmed the record yet"
     assert warning["reason"]
@@ -113,10 +113,10 @@ async def test_final_power_report_is_committed_to_the_ledger_on_shutdown(
     monkeypatch.setattr(Commitments, "commit", commit)
     ports = {"ledger": Mock(spec=LedgerClient), "wallet": SimpleNamespace(turn=nullcontext)}
     operator, record = recording(clock, path, **ports)
-    living = [asyncio.create_task(each) for each in (operator.run(), record.run())]
+    running = [asyncio.create_task(each) for each in (operator.run(), record.run())]
     await pass_turns()
     await clock.advance(70)
-    await end_tasks(*living)
+    await end_tasks(*running)
     pieces = list(read_evidence(path))
     assert '"allowed_w":10000,"highest_w":0' in messages(path)[-1]
     assert len(committed) == len(pieces)

@@ -39,14 +39,14 @@ REQUESTS = st.lists(
 
 
 @pytest.mark.heavy
-@given(charge_requests=REQUESTS, limit_w=st.integers(0, LIMIT_W))
+@given(requests=REQUESTS, limit_w=st.integers(0, LIMIT_W))
 def test_bookings_never_exceed_the_feeder_capacity_even_if_the_limit_drops(
-    charge_requests, limit_w: int
+    requests, limit_w: int
 ) -> None:
     street = feeder()
-    for number, (site, first, powers_w, interruptible, given_back) in enumerate(charge_requests):
-        charge_request = booking(first, *powers_w, interruptible=interruptible)
-        possible = street.possible(charge_request, now=1, site=site)
+    for number, (site, first, powers_w, interruptible, given_back) in enumerate(requests):
+        requested = booking(first, *powers_w, interruptible=interruptible)
+        possible = street.possible(requested, now=1, site=site)
         if possible is not None:
             assert street.book(bytes([number]), possible, now=1, site=site)
         street.release(bytes([given_back]))

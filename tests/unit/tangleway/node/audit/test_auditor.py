@@ -11,7 +11,15 @@ from tangleway.node.audit.auditor import AuditResult, audit
 from tangleway.node.cosigning import CheckpointRole, CheckpointStore
 from tangleway.node.cosigning.policies import write_policy
 from tangleway.node.log import LocalLog, LogEntry
-from tests.support.node.stored_town import NAMES, PAYLOAD, POLICY, Town, at_work, lived, put_down
+from tests.support.node.stored_town import (
+    NAMES,
+    PAYLOAD,
+    POLICY,
+    Town,
+    at_work,
+    put_down,
+    town_with_history,
+)
 
 pytestmark = pytest.mark.heavy
 
@@ -33,7 +41,7 @@ def unchecked(result: AuditResult) -> list[str]:
 
 
 def test_valid_ledger_passes_and_the_report_lists_all_checks(tmp_path: Path) -> None:
-    result = audit(put_down(lived(), tmp_path), policy=POLICY)
+    result = audit(put_down(town_with_history(), tmp_path), policy=POLICY)
     assert (result.ok, result.reason, result.position) == (True, "16 transactions are valid", None)
     assert checked(result) == [
         "16 transactions: signatures, parents, rules, times and their chain",
@@ -50,13 +58,13 @@ def test_valid_ledger_passes_and_the_report_lists_all_checks(tmp_path: Path) -> 
 
 def test_audit_reports_its_progress(tmp_path: Path) -> None:
     progress: list[tuple[int, int]] = []
-    audit(put_down(lived(), tmp_path), progress=lambda *counts: progress.append(counts))
+    audit(put_down(town_with_history(), tmp_path), progress=lambda *counts: progress.append(counts))
     assert progress[0] == (1, 16)
     assert progress[-1] == (16, 16)
 
 
 def test_without_a_policy_checkpoint_signatures_are_reported_as_unchecked(tmp_path: Path) -> None:
-    result = audit(put_down(lived(), tmp_path))
+    result = audit(put_down(town_with_history(), tmp_path))
     assert result.ok
     assert unchecked(result)[1:] == [
         "the signatures of checkpoint 16 (signed), because no key is known",
@@ -66,20 +74,20 @@ def test_without_a_policy_checkpoint_signatures_are_reported_as_unchecked(tmp_pa
 
 def test_policy_file_next_to_the_data_is_used_and_mentioned_in_the_report(tmp_path: Path) -> None:
     write_policy(tmp_path / "policy.toml", POLICY)
-    result = audit(put_down(lived(), tmp_path / "ledger" / "data"))
+    result = audit(put_down(town_with_history(), tmp_path / "ledger" / "data"))
     assert result.ok
     assert any("the policy beside the data, with the keys of" in text for text in checked(result))
     assert unchecked(result) == ["payloads: 1 are not stored here"]
 
 
 def test_audit_fails_if_checkpoints_are_not_signed_by_the_trusted_key(tmp_path: Path) -> None:
-    result = audit(put_down(lived(), tmp_path), policy=STRANGERS)
+    result = audit(put_down(town_with_history(), tmp_path), policy=STRANGERS)
     assert (result.ok, result.position) == (False, None)
     assert "not signed with the trusted key of the log tangleway/street" in result.reason
 
 
 def test_audit_fails_if_a_final_checkpoint_lacks_the_quorum(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     data = put_down(town, tmp_path, {CheckpointRole.FINAL: town.note("city")})
     result = audit(data, policy=POLICY)
     assert not result.ok
@@ -91,7 +99,7 @@ def test_audit_fails_if_a_final_checkpoint_lacks_the_quorum(tmp_path: Path) -> N
 def test_validators_own_checkpoint_signature_is_checked_if_its_key_is_known(
     tmp_path: Path, names: tuple[str, ...]
 ) -> None:
-    town = lived()
+    town = town_with_history()
     note = town.note("city")
     own = replace(note, signatures=note.signatures[1:])
     keys = tuple(key for key in POLICY.validators if key.name in names)
@@ -103,7 +111,7 @@ def test_validators_own_checkpoint_signature_is_checked_if_its_key_is_known(
 
 
 def test_transactions_after_the_last_checkpoint_are_reported_as_not_covered(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     note = town.note(*NAMES)
     town.batch(town.pay(2))
     result = audit(put_down(town, tmp_path, {CheckpointRole.SIGNED: note}), policy=POLICY)
@@ -113,7 +121,7 @@ def test_transactions_after_the_last_checkpoint_are_reported_as_not_covered(tmp_
 
 def test_running_ledger_is_audited_without_changing_its_files(tmp_path: Path) -> None:
     """The audit also reads the write-ahead log."""
-    with at_work(lived(), tmp_path) as data:
+    with at_work(town_with_history(), tmp_path) as data:
         before = {path.name: path.read_bytes() for path in data.glob("*.sqlite*")}
         assert audit(data, policy=POLICY).ok
         after = {path.name: path.read_bytes() for path in data.glob("*.sqlite*")}
@@ -128,7 +136,7 @@ def forged(town: Town, place: int, entry: LogEntry) -> Town:
 
 
 def test_duplicate_transaction_fails_the_audit_at_its_position(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     town.entries.append(replace(town.entries[1], first=town.size, at_us=town.now_us))
     result = audit(put_down(town, tmp_path, {}))
     assert (result.ok, result.position) == (False, 16)
@@ -137,7 +145,7 @@ def test_duplicate_transaction_fails_the_audit_at_its_position(tmp_path: Path) -
 
 def test_bad_signature_fails_the_audit_at_its_position(tmp_path: Path) -> None:
     """Recomputing the chain over a changed record does not help: the issuer did not sign it."""
-    town = lived()
+    town = town_with_history()
     records = parse_records(town.entries[1].records).copy()
     records["amount"][2] += 1
     result = audit(
@@ -148,14 +156,14 @@ def test_bad_signature_fails_the_audit_at_its_position(tmp_path: Path) -> None:
 
 
 def test_batch_older_than_the_previous_one_fails_the_audit(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     result = audit(put_down(forged(town, 3, replace(town.entries[3], at_us=1_000)), tmp_path, {}))
     assert (result.ok, result.position) == (False, town.entries[3].first)
     assert "has an earlier time than the one before" in result.reason
 
 
 def test_first_batch_with_more_than_the_genesis_fails_the_audit(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     first, second = town.entries[:2]
     town.entries[:2] = [replace(first, records=first.records + second.records)]
     result = audit(put_down(town, tmp_path, {}))
@@ -163,7 +171,7 @@ def test_first_batch_with_more_than_the_genesis_fails_the_audit(tmp_path: Path) 
 
 
 def test_empty_log_or_missing_genesis_fails_the_audit(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     town.entries[0] = replace(town.entries[0], records=bytes(256))
     assert audit(put_down(town, tmp_path / "zeros", {})).position == 0
     with (
@@ -182,7 +190,7 @@ def test_empty_log_or_missing_genesis_fails_the_audit(tmp_path: Path) -> None:
 def test_payload_that_matches_no_transaction_fails_the_audit(
     tmp_path: Path, payloads: tuple[tuple[int, bytes], ...], position: int
 ) -> None:
-    town = lived()
+    town = town_with_history()
     town.entries[2] = replace(town.entries[2], payloads=payloads)
     result = audit(put_down(town, tmp_path))
     assert (result.ok, result.position) == (False, position)
@@ -190,7 +198,7 @@ def test_payload_that_matches_no_transaction_fails_the_audit(
 
 
 def test_log_shorter_than_its_signed_checkpoint_fails_the_audit(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     note = town.note(*NAMES)
     town.entries.pop()
     result = audit(put_down(town, tmp_path, {CheckpointRole.SIGNED: note}))
@@ -199,7 +207,7 @@ def test_log_shorter_than_its_signed_checkpoint_fails_the_audit(tmp_path: Path) 
 
 
 def test_valid_log_that_differs_from_its_checkpoint_fails_the_audit(tmp_path: Path) -> None:
-    note = lived().note(*NAMES)
+    note = town_with_history().note(*NAMES)
     other = Town()
     other.batch(other.pay(20))
     result = audit(put_down(other, tmp_path, {CheckpointRole.FINAL: note}))

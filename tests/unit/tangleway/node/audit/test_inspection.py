@@ -26,7 +26,7 @@ from tangleway.node.audit.inspection import Inspector, engine_for
 from tangleway.node.audit.snapshots import InspectionStart
 from tangleway.node.errors import DivergedError, SnapshotDamagedError
 from tangleway.node.log import LogEntry, Stored
-from tests.support.node.stored_town import Town, lived
+from tests.support.node.stored_town import Town, town_with_history
 from tests.support.node.street import ANN, BEN, START_US, id_of, pay
 
 pytestmark = pytest.mark.heavy
@@ -62,14 +62,14 @@ def judged(inspector: Inspector, entries: list[LogEntry]) -> list[int]:
 
 def test_roots_and_state_digests_at_requested_sizes_match_the_ledger() -> None:
     """Also for sizes in the middle of a batch."""
-    town = lived(2)
+    town = town_with_history(2)
     inspector = Inspector(Shelf(town.entries), sizes=[1, 3, 16, 31], states=[16])
     judged(inspector, town.entries)
     assert inspector.root_at(31) == tree_of(town.entries).root()
     assert inspector.root_at(16) == tree_of(town.entries[:8]).root()
     assert inspector.root_at(3) not in (None, inspector.root_at(1))
     assert inspector.root_at(2) is None
-    half = lived()
+    half = town_with_history()
     snapshot = half.ledger.snapshot(at_us=half.now_us, frontier=tree_of(half.entries))
     assert inspector.state_at(16) == snapshot.digest()
     assert inspector.state_at(17) is None
@@ -77,7 +77,7 @@ def test_roots_and_state_digests_at_requested_sizes_match_the_ledger() -> None:
 
 def test_pruned_log_is_verified_from_a_snapshot() -> None:
     """Pruned parents are assumed to exist, and counted."""
-    town, half = lived(2), lived()
+    town, half = town_with_history(2), town_with_history()
     snapshot = half.ledger.snapshot(at_us=half.now_us, frontier=tree_of(half.entries))
     start = InspectionStart(tree_of(town.entries[:4]), snapshot)
     inspector = Inspector(Shelf(town.entries[4:]), sizes=[31], start=start)
@@ -92,7 +92,7 @@ def test_pruned_log_is_verified_from_a_snapshot() -> None:
 
 
 def test_snapshot_of_another_log_is_refused() -> None:
-    town = lived(2)
+    town = town_with_history(2)
     other = Town()
     other.batch(other.pay(15))
     snapshot = other.ledger.snapshot(at_us=other.now_us, frontier=tree_of(other.entries))
@@ -137,14 +137,14 @@ def beside(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
 
 
 def test_audit_verifies_signatures_in_a_single_background_thread(beside: list[int]) -> None:
-    town = lived(3)
+    town = town_with_history(3)
     judged(Inspector(Shelf(town.entries)), town.entries)
     assert len(set(beside)) == 1
     assert beside[0] != threading.get_ident()
 
 
 def test_bad_signature_is_detected_with_background_verification(beside: list[int]) -> None:
-    town = lived(3)
+    town = town_with_history(3)
     records = parse_records(town.entries[2].records).copy()
     records["signature"][0, 5] ^= 1
     town.entries[2] = LogEntry(first=6, at_us=START_US, records=records.tobytes())

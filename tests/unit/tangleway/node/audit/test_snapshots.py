@@ -12,7 +12,14 @@ from tangleway.node.audit.snapshots import StoredSnapshots
 from tangleway.node.errors import SnapshotDamagedError
 from tangleway.node.log import LocalLog, Stored, StoredLog
 from tangleway.node.snapshots import PrunedPrefix, SnapshotFolder
-from tests.support.node.stored_town import NAMES, POLICY, Town, keep_snapshot, lived, put_down
+from tests.support.node.stored_town import (
+    NAMES,
+    POLICY,
+    Town,
+    keep_snapshot,
+    put_down,
+    town_with_history,
+)
 
 pytestmark = pytest.mark.heavy
 
@@ -28,7 +35,7 @@ def texts(result: AuditResult, *, checked: bool) -> list[str]:
 @pytest.fixture
 def town() -> Town:
     """Give a town of 316 records, more than one tile of them."""
-    town = lived()
+    town = town_with_history()
     town.batch(town.pay(300))
     return town
 

@@ -18,7 +18,7 @@ from ledger_core.units import US_PER_S
 from tangleway.node.audit import Inspector
 from tangleway.node.exports.assumed_times import with_assumed_times
 from tangleway.node.log import LogEntry, Stored
-from tests.support.node.stored_town import HOLD_S, Town, lived
+from tests.support.node.stored_town import HOLD_S, Town, town_with_history
 from tests.support.node.street import ANN, BEN, GENESIS, ORIGIN, START_US, id_of, signed
 
 pytestmark = pytest.mark.heavy
@@ -47,7 +47,7 @@ def judged(entries: Sequence[LogEntry]) -> Ledger:
 @pytest.mark.parametrize("width", [1, 3, 16, 1_000])
 def test_replay_with_estimated_acceptance_times_gives_the_original_balances(width: int) -> None:
     """The size of the input buffers does not matter."""
-    town = lived(3)
+    town = town_with_history(3)
     buffers = [
         raw(town)[start : start + width * 256] for start in range(0, len(raw(town)), width * 256)
     ]
@@ -61,7 +61,7 @@ def test_replay_with_estimated_acceptance_times_gives_the_original_balances(widt
 
 
 def test_estimated_acceptance_times_are_in_order_and_never_later_than_the_real_ones() -> None:
-    town = lived(2)
+    town = town_with_history(2)
     assumed = np.concatenate(
         [np.full(entry.count, entry.at_us) for entry in with_assumed_times([raw(town)])]
     )
@@ -71,7 +71,7 @@ def test_estimated_acceptance_times_are_in_order_and_never_later_than_the_real_o
 
 
 def test_reclaim_of_held_money_without_a_recorded_time_is_dated_to_the_holds_expiry() -> None:
-    town = lived()
+    town = town_with_history()
     entries = list(with_assumed_times([raw(town)]))
     [reclaimed] = [
         entry

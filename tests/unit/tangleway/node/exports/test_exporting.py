@@ -14,7 +14,7 @@ from tangleway.node.exports.lines import entries_of_lines, lines_of
 from tangleway.node.exports.records import RecordExport
 from tangleway.node.exports.tiles import PublishedTiles
 from tests.support.node.damaged_files import content
-from tests.support.node.stored_town import NAMES, at_work, lived, put_down
+from tests.support.node.stored_town import NAMES, at_work, put_down, town_with_history
 
 pytestmark = pytest.mark.heavy
 
@@ -33,7 +33,7 @@ def test_any_range_of_positions_is_exported_with_its_payloads(
     tmp_path: Path, first: int, stop: int | None
 ) -> None:
     """Batches are split where necessary."""
-    data = put_down(lived(), tmp_path / "data")
+    data = put_down(town_with_history(), tmp_path / "data")
     found = export_records(data, tmp_path / "f", Range(first=first, stop=stop), progress=SILENT)
     end = 16 if stop is None else stop
     assert (found.first, found.count) == (first, end - first)
@@ -52,7 +52,7 @@ def test_any_range_of_positions_is_exported_with_its_payloads(
 def test_empty_or_out_of_range_export_is_refused_and_writes_no_file(
     tmp_path: Path, first: int, stop: int | None
 ) -> None:
-    data = put_down(lived(), tmp_path / "data")
+    data = put_down(town_with_history(), tmp_path / "data")
     with pytest.raises(ExportError, match=r"from 0 to 16 \(exclusive\)"):
         export_records(data, tmp_path / "f", Range(first=first, stop=stop), progress=SILENT)
     with pytest.raises(ExportError, match=r"from 0 to 16 \(exclusive\)"):
@@ -61,24 +61,24 @@ def test_empty_or_out_of_range_export_is_refused_and_writes_no_file(
 
 
 def test_json_lines_export_is_the_same_to_a_file_and_to_a_stream(tmp_path: Path) -> None:
-    data = put_down(lived(), tmp_path / "data")
+    data = put_down(town_with_history(), tmp_path / "data")
     stream = io.BytesIO()
     export_lines(data, stream, Range(), progress=SILENT)
     export_lines(data, tmp_path / "out" / "f.jsonl", Range(), progress=SILENT)
     assert (tmp_path / "out" / "f.jsonl").read_bytes() == stream.getvalue()
-    assert stream.getvalue() == b"".join(lines_of(entry) for entry in lived().entries)
+    assert stream.getvalue() == b"".join(lines_of(entry) for entry in town_with_history().entries)
     assert list(entries_of_lines(tmp_path / "out" / "f.jsonl")) == content_of_batches()
 
 
 def content_of_batches() -> list[object]:
     """Return the batches with payloads."""
-    return list(lived().entries)
+    return list(town_with_history().entries)
 
 
 def test_running_ledger_is_exported_completely_with_progress_reports(tmp_path: Path) -> None:
     """The export includes the write-ahead log."""
     progress: list[tuple[int, int]] = []
-    with at_work(lived(), tmp_path / "data") as data:
+    with at_work(town_with_history(), tmp_path / "data") as data:
         export_records(
             data, tmp_path / "f", Range(), progress=lambda *counts: progress.append(counts)
         )
@@ -89,7 +89,7 @@ def test_running_ledger_is_exported_completely_with_progress_reports(tmp_path: P
 
 
 def test_tile_export_publishes_the_final_checkpoint_not_the_latest(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     final = town.note(*NAMES)
     town.batch(town.pay(3))
     data = put_down(
@@ -103,14 +103,14 @@ def test_tile_export_publishes_the_final_checkpoint_not_the_latest(tmp_path: Pat
 
 
 def test_tile_export_fails_without_a_signed_checkpoint(tmp_path: Path) -> None:
-    data = put_down(lived(), tmp_path / "data", {})
+    data = put_down(town_with_history(), tmp_path / "data", {})
     with pytest.raises(ExportError, match="no signed checkpoint yet"):
         export_tiles(data, tmp_path / "tiles", progress=SILENT)
     assert not (tmp_path / "tiles").exists()
 
 
 def test_export_of_a_corrupt_log_fails_and_leaves_no_file(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     data = put_down(town, tmp_path / "data")
     raw = (data / "log.sqlite").read_bytes()
     place = raw.index(town.entries[-1].records)

@@ -22,7 +22,7 @@ from tangleway.node.exports.exporting import Range, export_lines, export_records
 from tangleway.node.exports.importing import Import, ImportSource, import_ledger, open_source
 from tangleway.node.store import DataDirectory
 from tests.support.node.damaged_files import content
-from tests.support.node.stored_town import POLICY, lived, put_down
+from tests.support.node.stored_town import POLICY, put_down, town_with_history
 from tests.support.node.street import ANN, GENESIS, NETWORK, NETWORK_PAIR, START_US
 
 pytestmark = pytest.mark.heavy
@@ -33,7 +33,7 @@ SILENT: Callable[..., None] = lambda *_last_reported: None  # noqa: E731 (a name
 @pytest.fixture
 def stored(tmp_path: Path) -> Path:
     """Give a stored ledger."""
-    return put_down(lived(2), tmp_path / "stored")
+    return put_down(town_with_history(2), tmp_path / "stored")
 
 
 @pytest.fixture

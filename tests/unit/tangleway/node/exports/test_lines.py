@@ -11,7 +11,7 @@ import pytest
 from ledger_core import parse_records, record_ids
 from tangleway.node.errors import ExportDamagedError, ExportError
 from tangleway.node.exports.lines import entries_of_lines, lines_of
-from tests.support.node.stored_town import PAYLOAD, lived
+from tests.support.node.stored_town import PAYLOAD, town_with_history
 
 pytestmark = pytest.mark.heavy
 
@@ -20,24 +20,24 @@ pytestmark = pytest.mark.heavy
 def file(tmp_path: Path) -> Path:
     """Give an export."""
     path = tmp_path / "ledger.jsonl"
-    path.write_bytes(b"".join(lines_of(entry) for entry in lived().entries))
+    path.write_bytes(b"".join(lines_of(entry) for entry in town_with_history().entries))
     return path
 
 
 def test_json_lines_round_trip_with_batches_times_and_payloads(file: Path) -> None:
-    assert list(entries_of_lines(file)) == lived().entries
+    assert list(entries_of_lines(file)) == town_with_history().entries
 
 
 def test_json_line_contains_every_field_of_the_transaction(file: Path) -> None:
     """Fields bear the names of the record, in hexadecimal, amounts as integers."""
     lines = [json.loads(line) for line in file.read_text().splitlines()]
     assert [line["position"] for line in lines] == list(range(16))
-    record = parse_records(lived().entries[1].records)[1]
+    record = parse_records(town_with_history().entries[1].records)[1]
     assert lines[2] == {
         "position": 2,
         "id": record_ids(record).tobytes().hex(),
         "batch": 1,
-        "at_us": lived().entries[1].at_us,
+        "at_us": town_with_history().entries[1].at_us,
         "kind": "TRANSFER",
         "version": 1,
         "network": 7,

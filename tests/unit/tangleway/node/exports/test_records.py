@@ -13,7 +13,7 @@ from tangleway.node.cosigning import CheckpointRole
 from tangleway.node.errors import ExportDamagedError, ExportError
 from tangleway.node.exports.records import BATCH_ROW, RecordExport, write_records
 from tangleway.node.log import LogEntry
-from tests.support.node.stored_town import NAMES, PAYLOAD, Town, lived
+from tests.support.node.stored_town import NAMES, PAYLOAD, Town, town_with_history
 
 pytestmark = pytest.mark.heavy
 
@@ -28,11 +28,11 @@ def exported(town: Town, path: Path) -> Path:
 @pytest.fixture
 def file(tmp_path: Path) -> Path:
     """Give an export."""
-    return exported(lived(), tmp_path / "out" / "ledger.bin")
+    return exported(town_with_history(), tmp_path / "out" / "ledger.bin")
 
 
 def test_binary_export_round_trips_with_batches_payloads_and_checkpoints(file: Path) -> None:
-    town, export = lived(), RecordExport(file)
+    town, export = town_with_history(), RecordExport(file)
     assert list(export.entries()) == town.entries
     assert export.notes() == {
         CheckpointRole.SIGNED: town.note(),
@@ -46,7 +46,7 @@ def test_export_files_have_the_documented_layout(file: Path) -> None:
     records = np.fromfile(file, RECORD)
     assert records["kind"].tolist()[:8] == [0, 1, 1, 1, 1, 1, 2, 2]
     batches = np.fromfile(f"{file}.batches", BATCH_ROW)
-    assert batches["first"].tolist() == [entry.first for entry in lived().entries]
+    assert batches["first"].tolist() == [entry.first for entry in town_with_history().entries]
     payloads = Path(f"{file}.payloads").read_bytes()
     assert payloads[:12] == (6).to_bytes(8, "little") + len(PAYLOAD).to_bytes(4, "little")
     manifest = json.loads(Path(f"{file}.json").read_text())
@@ -61,7 +61,7 @@ def test_export_files_have_the_documented_layout(file: Path) -> None:
 
 
 def test_partial_export_records_its_first_position(tmp_path: Path) -> None:
-    entries = lived().entries[3:6]
+    entries = town_with_history().entries[3:6]
     path = tmp_path / "part"
     list(write_records(path, iter(entries), notes={}))
     export = RecordExport(path)
@@ -72,7 +72,7 @@ def test_partial_export_records_its_first_position(tmp_path: Path) -> None:
 def test_failed_export_leaves_the_existing_files_unchanged(file: Path) -> None:
 
     def broken() -> Iterator[LogEntry]:
-        yield lived().entries[0]
+        yield town_with_history().entries[0]
         raise RuntimeError
 
     before = {path.name: path.read_bytes() for path in file.parent.iterdir()}

@@ -12,13 +12,13 @@ from tangleway.node.cosigning.checkpoint_store import stored_notes
 from tangleway.node.errors import CheckpointDamagedError, LogDamagedError, LogWriteError
 from tangleway.node.log.stored_log import StoredLog
 from tangleway.node.store.database import ReadOnlyDatabase
-from tests.support.node.stored_town import PAYLOAD, at_work, killed, lived, put_down
+from tests.support.node.stored_town import PAYLOAD, at_work, killed, put_down, town_with_history
 
 pytestmark = pytest.mark.heavy
 
 
 def test_stored_log_returns_the_written_entries_and_payloads(tmp_path: Path) -> None:
-    town = lived()
+    town = town_with_history()
     with closing(StoredLog(put_down(town, tmp_path) / "log.sqlite")) as log:
         assert (log.first, log.size) == (0, 16)
         assert [e.records for e in log.entries()] == [e.records for e in town.entries]
@@ -29,7 +29,7 @@ def test_stored_log_returns_the_written_entries_and_payloads(tmp_path: Path) -> 
 
 
 def test_reader_sees_the_wal_of_a_killed_process_without_changing_it(tmp_path: Path) -> None:
-    data = killed(lived(), tmp_path / "data", tmp_path / "live")
+    data = killed(town_with_history(), tmp_path / "data", tmp_path / "live")
     before = (data / "log.sqlite-wal").read_bytes()
     with closing(StoredLog(data / "log.sqlite")) as log:
         assert log.size == 16
@@ -38,7 +38,7 @@ def test_reader_sees_the_wal_of_a_killed_process_without_changing_it(tmp_path: P
 
 
 def test_read_only_database_refuses_writes(tmp_path: Path) -> None:
-    database = ReadOnlyDatabase(put_down(lived(), tmp_path) / "log.sqlite")
+    database = ReadOnlyDatabase(put_down(town_with_history(), tmp_path) / "log.sqlite")
     with closing(database), database.engine.connect() as connection:
         driver: object = connection.connection.dbapi_connection
         assert isinstance(driver, sqlite3.Connection)
@@ -49,7 +49,7 @@ def test_read_only_database_refuses_writes(tmp_path: Path) -> None:
 def test_log_can_be_read_from_a_read_only_disk(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    put_down(lived(), tmp_path)
+    put_down(town_with_history(), tmp_path)
     for path in tmp_path.glob("*-*"):
         path.unlink()
     monkeypatch.setattr(os, "access", lambda _path, _mode: False)
@@ -70,7 +70,7 @@ def test_missing_database_raises_and_is_not_created(tmp_path: Path) -> None:
 def test_failure_to_open_is_not_reported_as_corruption(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    path = put_down(lived(), tmp_path) / "log.sqlite"
+    path = put_down(town_with_history(), tmp_path) / "log.sqlite"
 
     def refuse(*_args: object, **_more: object) -> None:
         error = sqlite3.OperationalError("unable to open database file")
@@ -86,7 +86,7 @@ def test_failure_to_open_is_not_reported_as_corruption(
 
 def test_file_check_detects_corruption_outside_the_transactions(tmp_path: Path) -> None:
     """Such damage may still break the next write."""
-    path = put_down(lived(), tmp_path) / "log.sqlite"
+    path = put_down(town_with_history(), tmp_path) / "log.sqlite"
     content = bytearray(path.read_bytes())
     content[4_096:8_192] = bytes(4_096)  # where pages say whose they are
     path.write_bytes(content)
@@ -101,13 +101,13 @@ def test_missing_or_empty_checkpoint_file_counts_as_not_yet_written(tmp_path: Pa
     assert notes_in_file(path) is None
     path.touch()
     assert notes_in_file(path) is None
-    with at_work(lived(), tmp_path / "data") as data:
+    with at_work(town_with_history(), tmp_path / "data") as data:
         assert notes_in_file(data / "checkpoints.sqlite")
 
 
 def test_corrupt_primary_key_in_the_checkpoint_file_is_detected(tmp_path: Path) -> None:
     """Otherwise a checkpoint could be written twice."""
-    path = put_down(lived(), tmp_path) / "checkpoints.sqlite"
+    path = put_down(town_with_history(), tmp_path) / "checkpoints.sqlite"
     content = bytearray(path.read_bytes())
     place = content.index(b"final", 3 * 4_096)
     content[place] ^= 1

@@ -325,9 +325,9 @@ async def test_snapshot_signed_with_an_untrusted_key_is_ignored(
     content = bytearray(snapshots.folder.content(31))
     content[-8] ^= 1  # the last account's next number
     head = SnapshotHead.parse(snapshots.folder.note(31).text)
-    false = SnapshotHead(head.origin, head.size, head.root, sha256(content).digest())
-    line = sign_snapshot(CLEO, head.origin, false)
-    note = Note(false.text(), (line,))
+    forged = SnapshotHead(head.origin, head.size, head.root, sha256(content).digest())
+    line = sign_snapshot(CLEO, head.origin, forged)
+    note = Note(forged.text(), (line,))
     snapshots.folder.save(31, [bytes(content)], tiles=snapshots.folder.tiles(31), note=note)
     async with small_street(tmp_path) as street:
         check(street.state, found)

@@ -233,7 +233,7 @@ async def test_transfer_is_settled_if_accepted_and_unpaid_if_expired_or_supersed
 
 async def test_payment_is_resubmitted_while_the_node_replies_busy(pair: Pair) -> None:
     record = await pair.sign_transfer()
-    pair.town.ledger.endpoint = [Answer(Verdict.BUSY, None, retry_after_s=1.0)] * 3
+    pair.town.ledger.next_answers = [Answer(Verdict.BUSY, None, retry_after_s=1.0)] * 3
     outcome = await pair.town.play(pair.sells.collect(record.tobytes()))
     assert outcome.position is not None
 
@@ -246,7 +246,7 @@ async def test_collecting_a_voucher_is_retried_while_the_node_rejects_it_as_not_
     voucher = await pair.buyer.voucher(
         hold_id=hold, amount=1, number=0, digest=bytes(32), valid_for_s=600
     )
-    pair.town.ledger.endpoint = [Answer(Verdict.NOT_YET_VALID, None)] * 3
+    pair.town.ledger.next_answers = [Answer(Verdict.NOT_YET_VALID, None)] * 3
     outcome = await pair.town.play(pair.sells.collect(voucher.tobytes()))
     assert outcome.position is not None
 

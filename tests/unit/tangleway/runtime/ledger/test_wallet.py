@@ -131,7 +131,7 @@ async def test_outage_past_the_deadline_raises_an_error_with_the_record_to_resub
 
 async def test_submit_honours_retry_after_when_rate_limited_or_busy(world: World) -> None:
     record = await world.transfer()
-    world.node.endpoint = [
+    world.node.next_answers = [
         Answer(Verdict.RATE_LIMITED, None, retry_after_s=3.0),
         Answer(Verdict.BUSY, None, retry_after_s=2.0),
     ]
@@ -147,7 +147,7 @@ async def test_submit_honours_retry_after_when_rate_limited_or_busy(world: World
 
 async def test_retry_after_beyond_the_deadline_raises_ledger_unavailable(world: World) -> None:
     record = await world.transfer()
-    world.node.endpoint = [Answer(Verdict.BUSY, None, retry_after_s=30.0)]
+    world.node.next_answers = [Answer(Verdict.BUSY, None, retry_after_s=30.0)]
     with pytest.raises(LedgerUnavailableError, match="BUSY"):
         await world.buyer.submit(record, deadline_us=world.in_s(10))
     assert await world.seller.balance() == 0

@@ -133,10 +133,10 @@ async def test_refund_is_deferred_while_the_node_has_lost_the_original_payment(t
 
 async def test_permanently_rejected_refund_is_dropped_but_an_expired_one_is_retried(town, toll):
     async with refunds_of(town, gate()) as refunds:
-        town.ledger.endpoint = [Answer(Verdict.INVALID_TARGET, None)]
+        town.ledger.next_answers = [Answer(Verdict.INVALID_TARGET, None)]
         with pytest.raises(PaymentRefusedError, match="INVALID_TARGET"):
             await refunds.give_back(toll, 70, within_s=30)
-        town.ledger.endpoint = [Answer(Verdict.EXPIRED, None)]
+        town.ledger.next_answers = [Answer(Verdict.EXPIRED, None)]
         await refunds.give_back(toll, 100, within_s=30)
     assert town.balance("anna") == GRANT - TOLL + 100
 

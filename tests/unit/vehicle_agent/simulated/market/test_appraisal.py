@@ -12,7 +12,7 @@ from tests.support.town.cars import MILL, car
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.support.town.shops import car_park, charger, tariff
 from tests.support.town.town import GRANT, Town
-from tests.support.town.villains import living
+from tests.support.town.villains import running_agent
 from vehicle_agent import BatteryModel, Charge, Itinerary, Park
 
 pytestmark = pytest.mark.heavy
@@ -33,9 +33,9 @@ async def bought_beside(
 
     async with (
         town.playing(limit_s=900, step_s=0.2),
-        living(town, honest, kind.role),
+        running_agent(town, honest, kind.role),
         scripted_seller(town, kind) as mallory,
-        living(town, settings, "vehicle") as life,
+        running_agent(town, settings, "vehicle") as life,
     ):
         await life
         earned = mallory.earned
@@ -201,18 +201,18 @@ async def test_parking_offers_are_compared_as_if_the_car_left_late(
 
 async def test_counter_offer_does_not_reveal_the_budget() -> None:
     """A seller learns no more than what its own offer may cost."""
-    reported = []
+    asked_maxima = []
 
     class Listens(SellsNothing):
         def offer(self, buyer: Dialogue) -> Any:
             if buyer.counter is not None:
-                reported.append(buyer.counter.tariff.maximum)
+                asked_maxima.append(buyer.counter.tariff.maximum)
             energy_wh = buyer.call.needs.energy_wh
             return self.terms(buyer, tariff(energy=300), amount_max=3_300, energy_wh_max=energy_wh)
 
     await bought_beside(Listens, (Charge(budget=BUDGET, energy_wh=ENERGY_WH),))
-    assert reported
-    assert max(reported) <= 3_300
+    assert asked_maxima
+    assert max(asked_maxima) <= 3_300
 
 
 async def test_car_does_not_abandon_a_per_minute_charger_when_its_battery_tapers() -> None:
@@ -229,8 +229,8 @@ async def test_car_does_not_abandon_a_per_minute_charger_when_its_battery_tapers
 
     async with (
         town.playing(limit_s=900, step_s=0.2),
-        living(town, minutes, "charger"),
-        living(town, settings, "vehicle") as life,
+        running_agent(town, minutes, "charger"),
+        running_agent(town, settings, "vehicle") as life,
     ):
         await life
 

@@ -65,20 +65,20 @@ def test_tied_offers_are_ordered_by_seller_name() -> None:
 
 def test_offer_that_may_cost_more_than_the_budget_is_never_chosen() -> None:
     """What may cost more than the budget is not taken, however cheap it looks."""
-    charge_request = OfferConditions(budget=5 * TOKEN)
-    assert choose([QUICK, SLOW], FASTEST, charge_request) == SLOW
-    assert choose([QUICK], FASTEST, charge_request) is None
+    conditions = OfferConditions(budget=5 * TOKEN)
+    assert choose([QUICK, SLOW], FASTEST, conditions) == SLOW
+    assert choose([QUICK], FASTEST, conditions) is None
     assert is_acceptable(SLOW, OfferConditions(budget=3 * TOKEN))
     assert not is_acceptable(SLOW, OfferConditions(budget=3 * TOKEN - 1))
-    assert choose([], BALANCED, charge_request) is None
+    assert choose([], BALANCED, conditions) is None
 
 
 @pytest.mark.parametrize("policy", POLICIES.values(), ids=lambda policy: str(policy.name))
 def test_offers_that_miss_the_deadline_rank_last(policy: BuyingPolicy) -> None:
     """An offer in time beats any that is late; among late ones the policy decides."""
-    charge_request = OfferConditions(budget=10 * TOKEN, time_left_s=2_000)
-    assert choose([SLOW, MIDDLE, QUICK], policy, charge_request) == QUICK
-    assert choose([SLOW, MIDDLE], policy, charge_request) is not None
+    conditions = OfferConditions(budget=10 * TOKEN, time_left_s=2_000)
+    assert choose([SLOW, MIDDLE, QUICK], policy, conditions) == QUICK
+    assert choose([SLOW, MIDDLE], policy, conditions) is not None
 
 
 def test_tight_deadline_makes_the_quicker_offer_win() -> None:

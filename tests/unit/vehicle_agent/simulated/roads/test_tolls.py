@@ -69,16 +69,16 @@ async def test_car_stands_at_the_gate_while_the_ledger_is_offline(town: Town) ->
     await town.check_books("anna", "gate")
 
 
-@pytest.mark.parametrize("charge_request", [need(budget=TOLL - 1), need(vehicle_class="tank")])
+@pytest.mark.parametrize("step", [need(budget=TOLL - 1), need(vehicle_class="tank")])
 async def test_toll_over_budget_or_for_an_unknown_vehicle_class_is_not_paid(
-    town: Town, charge_request: Pass
+    town: Town, step: Pass
 ) -> None:
     async with (
         town.playing(),
         open_shop(town, gate()) as shop,
         driving(town) as (tolls, anna, crossing),
     ):
-        assert not await tolls.pass_gate(charge_request, crossing, reaches_s=REACHES_S)
+        assert not await tolls.pass_gate(step, crossing, reaches_s=REACHES_S)
         assert anna.position_m(town.clock.story_s()) == (3_000.0, 0.0)
         assert shop.backend.gate.passages == ()
 
