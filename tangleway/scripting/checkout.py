@@ -1,4 +1,8 @@
-"""One purchase with a card from start to end: the loop of `tangleway.buy` and of its command."""
+"""Runs one purchase with a card from start to end, for `tangleway.buy` and `tangleway buy`.
+
+A purchase may need several agreements with the seller. They form one `Visit`, which is saved, so
+that a purchase can continue after a crash.
+"""
 
 import os
 from abc import ABC, abstractmethod
@@ -28,11 +32,11 @@ from tangleway.negotiation.messages import only_asked
 from tangleway.settings import UNITS, quantity
 from vehicle_agent.real import is_recent_toll
 
-DRIVE_US = 15 * S_PER_MINUTE * US_PER_S
-"""A cable that came this long after an interrupted charge follows a drive, so the car needs the
-whole order again. An earlier one was only plugged in again. [µs]"""
+DRIVEN_AFTER_US = 15 * S_PER_MINUTE * US_PER_S
+"""If a car is plugged in this long after an interrupted charge, it is assumed to have driven, and
+needs the whole order again. Before that, the charge continues. [µs]"""
 
-STOP_S = 10.0
+STOP_TIMEOUT_S = 10.0
 """How long an interrupted program waits for the payment of what was delivered. After that, its next
 purchase completes the payment. [real s]"""
 
@@ -166,15 +170,16 @@ class PurchaseLoop(ABC):
         if latest is not None and latest.service is Service.TOLL:
             gate = f"{latest.partner_name}@{latest.partner.hex()}"
             name, _, digits = self._order.seller.partition("@")
-            goes_on = gate.startswith(f"{name}@{digits}") and is_recent_toll(latest, now_us=now_us)
+            is_same_gate = gate.startswith(f"{name}@{digits}")
+            continues = is_same_gate and is_recent_toll(latest, now_us=now_us)
         else:
-            goes_on = visit.is_continued_by(self._order, now_us=now_us)
-            goes_on = goes_on and not await self._has_driven_since(visit)
+            continues = visit.is_continued_by(self._order, now_us=now_us)
+            continues = continues and not await self._has_driven_since(visit)
         self._emit(
             f"Your purchase at {visit.record.order.seller} was interrupted after"
-            f" {format_cost(visit.cost)}" + (", and continues." if goes_on else ".")
+            f" {format_cost(visit.cost)}" + (", and continues." if continues else ".")
         )
-        return visit if goes_on else self._buyer.new_visit(self._order)
+        return visit if continues else self._buyer.new_visit(self._order)
 
     async def _has_driven_since(self, visit: Visit) -> bool:
         """Return whether the site has seen a new cable long after a visit's latest energy."""
@@ -182,7 +187,7 @@ class PurchaseLoop(ABC):
             return False
         offer = await self._buyer.price(self._order)
         await self._buyer.decline(offer, only_asked("the buyer asks only for the cable"))
-        return (offer.plugged_us or offer.asked_at_us) > visit.delivered_us + DRIVE_US
+        return (offer.plugged_us or offer.asked_at_us) > visit.delivered_us + DRIVEN_AFTER_US
 
     async def _paid_before_crash(self, visit: Visit) -> PurchaseResult | None:
         """Return the result of a toll or item that an interrupted visit has already paid."""
@@ -232,7 +237,7 @@ class ProgramPurchase(PurchaseLoop):
             # A parked car stays parked, because stopping would open the exit for whoever is there.
             if service is Service.CHARGE:
                 with suppress(TimeoutError):
-                    async with time_limit(STOP_S):
+                    async with time_limit(STOP_TIMEOUT_S):
                         await purchase.stop("stopped by the buyer")
                         await purchase.result()
                         await self._buyer.forget()

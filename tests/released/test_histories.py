@@ -1,4 +1,4 @@
-"""A publisher continues the history of a release, and a reader continues its kept file."""
+"""After an upgrade, a publisher and a reader continue the files that a release has written."""
 
 from base64 import b64decode
 

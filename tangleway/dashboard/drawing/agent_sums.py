@@ -1,4 +1,8 @@
-"""What an agent has paid and earned, and whether these figures are complete."""
+"""The amounts that an agent has paid and earned, for the dashboard's table of agents.
+
+A scenario's run publishes complete totals. In a real network, the dashboard may know only the
+payments that it has seen, so such an amount is marked as a lower bound.
+"""
 
 from typing import NamedTuple
 
@@ -10,6 +14,8 @@ AT_LEAST = "+"
 
 
 class AgentSum(NamedTuple):
+    """An amount of money; only a lower bound unless it is complete."""
+
     amount: int
     """[base units]"""
     is_complete: bool

@@ -1,6 +1,8 @@
-"""How machines see each other: each reports its state as the name of its database session.
+"""Shares the state of a town's machines through their PostgreSQL database.
 
-That needs no write, so it also works while the database waits for a replica.
+Each machine encodes its state in the `application_name` of its database session, and the others
+read it from `pg_stat_activity`. That needs no write, so it also works while the database waits for
+a replica.
 """
 
 import time
@@ -24,9 +26,9 @@ from tangleway.operations.machines.machine import member_name
 
 _Value = TypeVar("_Value")
 
-_RENAME = text("SELECT set_config('application_name', :name, false)")
+_SET_SESSION_NAME = text("SELECT set_config('application_name', :name, false)")
 
-_REPORTS = text(
+_SESSION_NAMES = text(
     "SELECT application_name FROM pg_stat_activity WHERE datname = current_database() "
     "AND starts_with(application_name, :prefix) "
     "AND state_change > clock_timestamp() - make_interval(secs => :silent_s) ORDER BY state_change"
@@ -35,7 +37,7 @@ _REPORTS = text(
 _NOW = text("SELECT extract(epoch FROM clock_timestamp())::float8")
 
 ROUND_TRIP_MAX_S = 2.0
-"""A slower answer says too little about the server's clock. [s]"""
+"""Longest round trip for which a measurement of the server's clock is precise enough. [s]"""
 
 _REPLICAS = text("SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'")
 
@@ -59,25 +61,25 @@ class MachineReport(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 @dataclass(frozen=True, kw_only=True)
 class TownView:
-    """What the database has said about all machines."""
+    """The state of all machines, as read from the database."""
 
     at_s: float
-    """When it was asked, by the monotonic clock."""
+    """When it was read, by the monotonic clock."""
     holder: str
     """The name of the session that has the ledger's lock."""
     reports: dict[int, MachineReport]
     """The reports of the machines that are not silent, by their numbers."""
     copies: frozenset[str] | None
-    """The members with a current copy of the database; None if somebody else operates it."""
+    """The members with a current copy of the database; None if the database is external."""
     clocks_s: dict[int, int] = field(default_factory=dict)
     """How far each machine's clock is ahead of the server's, by their numbers."""
     doubts: frozenset[Doubt] = frozenset()
-    """The ledger's copy mark."""
+    """Reasons why the ledger may be an old copy."""
 
 
 def send_report(database: PostgresDatabase, address: StoreAddress, own: MachineReport) -> None:
     name = _prefix(address) + msgspec.json.encode(own).decode()
-    database.session.execute(_RENAME, {"name": name})
+    database.session.execute(_SET_SESSION_NAME, {"name": name})
 
 
 def send_clock(database: PostgresDatabase, address: StoreAddress, number: int) -> None:
@@ -86,7 +88,7 @@ def send_clock(database: PostgresDatabase, address: StoreAddress, number: int) -
     ahead_s = round(time.time() - database.session.execute(_NOW).scalar_one())
     if time.monotonic() - began_s < ROUND_TRIP_MAX_S:
         name = f"{_prefix(address)}clock [{number},{ahead_s}]"
-        database.session.execute(_RENAME, {"name": name})
+        database.session.execute(_SET_SESSION_NAME, {"name": name})
 
 
 def read_reports(database: PostgresDatabase, address: StoreAddress) -> dict[int, MachineReport]:
@@ -95,7 +97,7 @@ def read_reports(database: PostgresDatabase, address: StoreAddress) -> dict[int,
 
 def _read_names(database: PostgresDatabase, prefix: str, kind: type[_Value]) -> list[_Value]:
     """Return the values in the names of sessions that are not silent, the latest last."""
-    names = database.session.execute(_REPORTS, {"prefix": prefix, "silent_s": SILENT_S})
+    names = database.session.execute(_SESSION_NAMES, {"prefix": prefix, "silent_s": SILENT_S})
     values = []
     for name in names.scalars():
         with suppress(msgspec.DecodeError):

@@ -1,4 +1,8 @@
-"""Runs one case of a sweep, in whichever process it was sent to."""
+"""Runs one case of a parameter sweep, in a worker or in the script's own process.
+
+A *case* is one combination of the sweep's arguments. It arrives as pickles, its *parts*. A worker
+caches the parts that several cases share, so that they need not be sent again.
+"""
 
 import gc
 import os
@@ -33,10 +37,10 @@ GARBAGE_BYTES_MAX = 16_000_000
 """Collect garbage after cases of this total size. A copied function and its variables refer to each
 other, and Python's collector counts objects, however large they are."""
 
-LACKS_PART = b""
+RESEND_WITH_ALL_PARTS = b""
 """The result of a case that must be sent again, with all of its parts."""
 
-_ROWS_MISTAKES = (InputError, AttributeError, KeyError, NameError, TypeError)
+_WRONG_ROWS_ERRORS = (InputError, AttributeError, KeyError, NameError, TypeError)
 """The errors of `rows` that suggest a wrong name or type, rather than an unusual run."""
 
 
@@ -163,7 +167,7 @@ def run_case(case: PackedCase) -> bytes:
             _PROCESS.parts = {}
         pickles = [_pickle_of(part) if is_worker else part.data for part in case.parts]
         if not all(pickles):
-            return LACKS_PART
+            return RESEND_WITH_ALL_PARTS
 
         result = _packed_result(case, pickles, is_worker=is_worker)
         _PROCESS.garbage_bytes += sum(map(len, pickles))
@@ -244,7 +248,7 @@ def _outcome(study: Study, arguments: dict[str, Any]) -> CaseResult:
         summary = _summary_of(run, study, settings)
         try:
             rows, layout = collect_rows(run, study.rows)
-        except _ROWS_MISTAKES as error:
+        except _WRONG_ROWS_ERRORS as error:
             return CaseResult.of_error(error)._replace(is_rows_mistake=True)
     return CaseResult(rows=rows, layout=layout, has_own_seed=seeded.is_overruled, summary=summary)
 

@@ -13,7 +13,7 @@ from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Executor, Future
 import loky
 
 from tangleway.scripting.sweeps.case import (
-    LACKS_PART,
+    RESEND_WITH_ALL_PARTS,
     CaseResult,
     PackedCase,
     Study,
@@ -164,7 +164,7 @@ class CaseRunner:
 
     def _receive(self, number: int, case: PackedCase, result: bytes, *, sender: Hashable) -> None:
         """Take a result. An executor has many processes, and a worker may have a new one."""
-        if result == LACKS_PART:
+        if result == RESEND_WITH_ALL_PARTS:
             self._incomplete.add(number)
             self._returned.append(number)
             return

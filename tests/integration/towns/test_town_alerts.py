@@ -1,4 +1,4 @@
-"""Real processes: a town's faults are named, posted once, and ended by their repair."""
+"""With real processes: each fault in a town raises one notification, and ends with its repair."""
 
 import json
 import signal
@@ -38,23 +38,25 @@ def test_unreachable_and_then_dead_gate_raises_alerts_that_end_when_it_is_remove
     with alert_phone() as (address, notifications), socket.socket() as closed:
 
         def until_notified(start):
-            wait_for(lambda: start in "".join(notifications), f"a post with {start!r}")
+            wait_for(lambda: start in "".join(notifications), f"a notification with {start!r}")
 
         closed.bind(("127.0.0.1", 0))
-        nowhere = f"tcp://127.0.0.1:{closed.getsockname()[1]}"
+        closed_endpoint = f"tcp://127.0.0.1:{closed.getsockname()[1]}"
         run_town = f"ledger run street --notify {address} --notify-after 2 &"
         town.type("ledger new street")
         town.type(run_town)
         town.type(GATE)
         town.stop("bridge")
         file = Path("bridge/toll.toml")
-        top = f'public_endpoint = "{nowhere}"\nnotify = "{address}"\nnotify_after_s = 2\n'
-        file.write_text(top + file.read_text().replace("0.1:*", f"0.1:{four_ports()}"))
+        added_settings = (
+            f'public_endpoint = "{closed_endpoint}"\nnotify = "{address}"\nnotify_after_s = 2\n'
+        )
+        file.write_text(added_settings + file.read_text().replace("0.1:*", f"0.1:{four_ports()}"))
         town.type("toll --config bridge/toll.toml &")
 
-        until_notified(f"street: bridge: address: no car can reach {nowhere}")
-        until_notified(f"{nowhere}\naddress: no car can reach {nowhere}")
-        assert nowhere in alerts_of("bridge")
+        until_notified(f"street: bridge: address: no car can reach {closed_endpoint}")
+        until_notified(f"{closed_endpoint}\naddress: no car can reach {closed_endpoint}")
+        assert closed_endpoint in alerts_of("bridge")
         assert "seller-unreachable" in run_here("status", "bridge", "--json").stdout
 
         town.stop("bridge", number=signal.SIGKILL)

@@ -170,7 +170,7 @@ async def test_buy_command_starts_the_order_afresh_if_the_car_was_unplugged_in_b
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_same_cable: bool
 ) -> None:
     monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 100_000 if is_same_cable else 0)
-    monkeypatch.setattr("tangleway.scripting.checkout.DRIVE_US", 10_000_000)
+    monkeypatch.setattr("tangleway.scripting.checkout.DRIVEN_AFTER_US", 10_000_000)
     async with town.playing(step_s=0.1), open_shop(town, charger()), anna(town) as buyer:
         visit, purchase = await begin(buyer)
         await purchase.stop("the buyer has crashed")
