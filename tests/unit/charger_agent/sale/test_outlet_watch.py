@@ -356,6 +356,13 @@ def test_worst_case_loss_is_the_energy_between_payments_plus_that_until_the_limi
     )
 
 
+def test_worst_case_loss_names_the_longer_slices_of_the_sites_own_kiosk() -> None:
+    settings = settings_of()
+    msgspec.structs.force_setattr(settings.pricing, "kiosks", ("an address",))
+    text = loss_at_risk(settings, settings.outlets[0], CAREFUL)
+    assert text.endswith("; for the kiosk's visitors, up to 1,834 Wh")
+
+
 def test_warning_that_a_device_may_deliver_unpaid_energy_forever_is_logged_once_per_outlet() -> (
     None
 ):
