@@ -67,8 +67,8 @@ class Outcome:
     """The part of that which is on the car's bills, and which the site has given away."""
     given: float = 0
     """The price of that, with the idle fee of its time."""
-    waived_trials: int = 0
-    """How often the site has waived an agent's trial of this car's cable."""
+    tried_kwh: float = 0
+    """The energy of agents' trials of this car's cable, if the site has waived them."""
     is_open: bool = False
     """Whether a sale has not ended, ten minutes after the last car has left."""
     is_refused: bool = False
@@ -208,7 +208,7 @@ class Garage:
                 if is_there and stay.comes - 0.05 <= began <= stay.leaves:
                     outcome.paid += (entry.paid - sale.credited) / TOKEN
                     outcome.billed_kwh += entry.quantity / 1000
-                    outcome.waived_trials += int(sale.is_trial_waived)
+                    outcome.tried_kwh += sale.is_trial_waived * entry.quantity / 1000
                     if sale.is_trial_waived or sale.gap is not None:
                         price = running_cost(sale.terms, sale.bill)  # without its advance
                         outcome.given += (price - entry.paid + sale.credited) / TOKEN

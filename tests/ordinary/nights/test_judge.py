@@ -33,7 +33,7 @@ def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
         (replace(outcome(), billed_kwh=10.85, unsold_kwh=0.15), []),
         (replace(outcome(), unsold_kwh=0.15), ["wrong account"]),
         (replace(outcome(), unsold_kwh=1, given_kwh=1), ["needless waiver"]),
-        (replace(outcome(), unsold_kwh=1, given_kwh=1, waived_trials=1), ["needless waiver"]),
+        (replace(outcome(), unsold_kwh=1, given_kwh=1, tried_kwh=1), ["needless waiver"]),
         (outcome(kwh=10.5, then_offered_a=0), ["unfair fee"]),
         (replace(outcome(), paid=outcome().paid + 0.06), ["wrong bill"]),
         (replace(outcome(), paid=outcome().paid - 0.06), ["wrong bill"]),
