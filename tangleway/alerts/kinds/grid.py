@@ -93,8 +93,8 @@ PHASES_UNMEASURED = AlertKind(
     cause="it has {phases} phases, but measures and bills only one",
     remedy="set cars_use_all_phases = true or false in the outlet's options, and restart the site",
     meaning=(
-        "An OpenEVSE measures one phase, and cannot tell whether a car uses the others. So a car on"
-        " three phases pays for a third of its energy. Limits count all wired phases. Below"
+        "An OpenEVSE measures only one phase, so a car on three pays for a third of its energy."
+        " Limits count all wired phases. Below"
         " 11 kW and without `phases`, they count three, so a single-phase unit gives a third of its"
         " power. Below 4.14 kW, it is then not sold."
     ),
