@@ -144,6 +144,21 @@ def test_resumed_charge_ends_at_the_cap_and_is_not_billed(monkeypatch):
     play(steps, "own")
 
 
+def test_resumed_charge_ends_at_the_cap_even_if_its_station_is_offline(monkeypatch):
+    monkeypatch.setattr(CAP, 800)
+
+    async def steps(at):
+        stranger, _ = await suspend_by_stranger(at)
+        await stranger.press("Stop")
+        await wait(40)
+        await at.trouble("link down", 600)
+        await wait(200)
+        assert at.power_w == 0
+        assert 700 <= await given_wh(at) < 1_100
+
+    play(steps, "ocpp16")
+
+
 def test_outlet_is_in_use_if_the_device_has_proved_its_car():
     async def steps(at):
         await at.start_charge()
