@@ -212,7 +212,9 @@ def test_agent_that_restarts_while_its_source_is_silent_finds_the_cable_of_that_
 
 def test_car_that_has_charged_elsewhere_leaves_a_strangers_cable_once_it_reports_the_end():
     """The cable flows from 2,454 s, and the source reports the end of the charge at 7,704 s."""
-    ben = play(generated_day(861003))[1]
+    outcomes = play(day := generated_day(861003))
+    assert {each.outcome for each in visits(day, outcomes)} == {"right"}
+    ben = outcomes[1]
     (bill,) = ben.bills
     assert bill.is_disowned
     assert bill.quantity <= POWER_W * (7_704 + TRY_S - 2_454) / 3_600
