@@ -10,7 +10,7 @@ from charger_agent.sale.overview import SiteOverview
 from charger_agent.sale.plug_in import TAP_REPORT_US
 from ledger_core import UnavailableError
 from tangleway.alerts.staff_link import UnsoldCables
-from tangleway.runtime import PlaceState, physics_s
+from tangleway.runtime import PlaceState, monotonic_s
 from tangleway.runtime.links import ask_agent_async
 
 CABLE_CHECK_INTERVAL_S = 5.0
@@ -33,12 +33,12 @@ async def report_unsold_cables(overview: SiteOverview, *, seller: str, kiosk: Pa
     while True:
         await clock.sleep(CABLE_CHECK_INTERVAL_S)
         plugged_s = _unsold_cables_s(overview)
-        if plugged_s.keys() - reported or physics_s(clock) >= due_s:
+        if plugged_s.keys() - reported or monotonic_s(clock) >= due_s:
             report = UnsoldCables(seller=seller, outlets=outlets, plugged_s=plugged_s)
-            due_s = physics_s(clock) + UNSOLD_REPEAT_S
+            due_s = monotonic_s(clock) + UNSOLD_REPEAT_S
             with contextlib.suppress(UnavailableError):  # The staff's monitor has that alert.
                 await ask_agent_async(kiosk, msgspec.json.encode(report), within_s=KIOSK_TIMEOUT_S)
-                due_s = due_s if plugged_s else physics_s(clock) + OUTLETS_REPEAT_S
+                due_s = due_s if plugged_s else monotonic_s(clock) + OUTLETS_REPEAT_S
         reported = set(plugged_s)
 
 

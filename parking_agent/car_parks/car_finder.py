@@ -66,7 +66,7 @@ class CarFinder:
                 return Refusal(
                     "this account has no parking session that could resume: call the staff"
                 )
-            self._departures.take_back_left(named)
+            self._departures.retract_exit_report(named)
             self._end_unused_promise(named)
             call = msgspec.structs.replace(call, stay=named.stay)
 
@@ -136,7 +136,7 @@ class CarFinder:
             if (vehicle := self._vehicle_without_pass()) is None:
                 return NO_CAR_AT_EXIT
             if len(matches := self._barriers.rules.cars_matching(vehicle)) == 1:
-                self._departures.take_back_left(matches[0])
+                self._departures.retract_exit_report(matches[0])
                 return ticket_for_known_car(matches[0], number=number, buyer=memory.partner)
         if self._site.inside.is_hard:
             return Refusal.of(NOT_ENTERED)

@@ -346,7 +346,7 @@ class Departures:
         self._site.start_task(self._site.save_all([parked]))
         self._site.log.info("a car that was presumed gone is still inside", bay=parked.bay)
 
-    def take_back_left(self, parked: ParkedCar) -> None:
+    def retract_exit_report(self, parked: ParkedCar) -> None:
         """Withdraw a driver's report that the car has left, unless a promise is still unpaid."""
         if parked.is_marked_gone:
             self.resume_marked(parked)
@@ -375,7 +375,7 @@ class Departures:
 
     def _note_plate_at_exit(self, parked: ParkedCar) -> None:
         if not parked.is_marked_gone:  # Staff may be letting it out: see `_note_cars_at_exit`.
-            self.take_back_left(parked)
+            self.retract_exit_report(parked)
 
     def _note_cars_at_exit(self) -> None:
         """Wake the sales of the cars that the exit's cameras see, or resume their stays."""

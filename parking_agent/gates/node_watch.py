@@ -8,7 +8,7 @@ import math
 from contextlib import suppress
 
 from ledger_core import UnavailableError
-from tangleway.runtime import Runtime, physics_s
+from tangleway.runtime import Runtime, monotonic_s
 from tangleway.runtime.ledger.wallet import is_node_offline
 
 PROBE_INTERVAL_S = 1.0
@@ -35,7 +35,7 @@ class NodeWatch:
 
     async def check(self) -> None:
         """Probe the node before an offer. Only the first car of an outage waits for the timeout."""
-        is_due = physics_s(self._runtime.clock) >= self._probed_s + PROBE_INTERVAL_S
+        is_due = monotonic_s(self._runtime.clock) >= self._probed_s + PROBE_INTERVAL_S
         if is_due and not self.is_down() and not await self._answers():
             self._is_silent.set()
 
@@ -51,6 +51,6 @@ class NodeWatch:
         with suppress(TimeoutError, UnavailableError):
             async with runtime.clock.timeout(self._timeout_s):
                 await runtime.questions.account(runtime.wallet.public_key)
-            self._probed_s = physics_s(runtime.clock)
+            self._probed_s = monotonic_s(runtime.clock)
             return True
         return False

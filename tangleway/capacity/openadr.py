@@ -23,7 +23,7 @@ from tangleway.capacity.openadr_events import (
     unreadable_values,
 )
 from tangleway.devices import UNREADABLE, BadRequestError, HttpClient
-from tangleway.runtime import driver_options, is_loopback, physics_s
+from tangleway.runtime import driver_options, is_loopback, monotonic_s
 from tangleway.settings import read_password, without_secrets
 
 CHECK_INTERVAL_S = 5.0
@@ -115,7 +115,7 @@ class OpenAdrOperator:
         polled_at_s = -math.inf
         while True:
             now_s = self._clock.now_us() / US_PER_S
-            passed_s = physics_s(self._clock)  # Independent of changes to the clock.
+            passed_s = monotonic_s(self._clock)  # Independent of changes to the clock.
             if passed_s >= polled_at_s + self._options.poll_s:
                 polled_at_s = passed_s
                 has_answered = await self._update_events()

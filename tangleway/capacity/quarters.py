@@ -4,7 +4,7 @@ import datetime as dt
 import math
 
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, US_PER_S
-from tangleway.runtime import UTC, Clock, ClockSettings, clock_us, physics_s, place_time
+from tangleway.runtime import UTC, Clock, ClockSettings, clock_us, monotonic_s, place_time
 
 QUARTER_S = 900
 """Length of a quarter hour. [s]"""
@@ -45,7 +45,7 @@ class QuarterClock:
 
     def _steady_time_s(self, at_us: int) -> float:
         """Return the time of day, without changes that have not lasted yet. [s since 1970]"""
-        passed_s = physics_s(self._clock)  # Setting the machine's clock does not change it.
+        passed_s = monotonic_s(self._clock)  # Setting the machine's clock does not change it.
         clock_offset_s = at_us / US_PER_S - passed_s
         if (
             self._clock_offset_s is None

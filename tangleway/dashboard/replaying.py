@@ -9,7 +9,7 @@ from tangleway.dashboard.playback import Notice, PlaybackPosition, mark_notice, 
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.recording_cursor import RecordingCursor
 from tangleway.dashboard.steering import RECORDED
-from tangleway.runtime import Clock, physics_s
+from tangleway.runtime import Clock, monotonic_s
 
 SPEEDS = (0.25, 0.5, 1.0, 2.0, 4.0, 10.0, 30.0, 60.0)
 """Playback speeds, relative to real time."""
@@ -38,7 +38,7 @@ class ReplayViewer:
         self._day_clock = DayClock.of(last.run, now_us=last.now_us)
         self._marks = _marks_of(last)
         self._cursor.move_to(recording.began_us)
-        self._ticked_s = physics_s(clock)
+        self._ticked_s = monotonic_s(clock)
 
     @property
     def shown(self) -> Model:
@@ -82,7 +82,7 @@ class ReplayViewer:
 
     def tick(self) -> None:
         """Advance the playback to the current time."""
-        now_s = physics_s(self._clock)
+        now_s = monotonic_s(self._clock)
         past_s, self._ticked_s = now_s - self._ticked_s, now_s
         if not (self._paused or self.is_held):
             self._move_by(past_s * SPEEDS[self._speed_index])

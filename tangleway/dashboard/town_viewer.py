@@ -20,7 +20,7 @@ from tangleway.dashboard.playback import Notice, PlaybackPosition, mark_notice, 
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.recording_cursor import RecordingCursor
 from tangleway.dashboard.steering import Ability
-from tangleway.runtime import Clock, physics_s
+from tangleway.runtime import Clock, monotonic_s
 
 SPEEDS = (1.0, 5.0, 15.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1800.0, math.inf)
 """The speeds that keys choose: simulated seconds in a real second."""
@@ -239,7 +239,7 @@ class TownViewer:
     def give_way(self) -> None:
         """Let a town that computes all the time rest for a moment, because a key was pressed."""
         if self.is_behind:
-            self._rests_until_s = physics_s(self._clock) + KEY_S
+            self._rests_until_s = monotonic_s(self._clock) + KEY_S
 
     def go_on(self) -> None:
         """End that rest, because a picture has been painted."""
@@ -324,10 +324,10 @@ class TownViewer:
 
     async def run(self) -> None:
         """Play the town until cancelled."""
-        before_s = physics_s(self._clock)
+        before_s = monotonic_s(self._clock)
         try:
             while True:
-                now_s = physics_s(self._clock)
+                now_s = monotonic_s(self._clock)
                 if self._is_playing and now_s > before_s:  # Lost time is not made up for later.
                     self._goal_s = self._now_s + (now_s - before_s) * self.speed
                 before_s = now_s
@@ -360,9 +360,9 @@ class TownViewer:
         """Move towards the goal until a real time, in longer strides while little happens. [s]"""
         had_work = self._has_work
         shortest_s, longest_s = STRIDE_S
-        while self._has_work and (began_s := physics_s(self._clock)) < until_s:
+        while self._has_work and (began_s := monotonic_s(self._clock)) < until_s:
             self._move_to(min(self._goal_s, self._now_s + self._stride_s))
-            factor = 2 if physics_s(self._clock) - began_s < SLICE_S / 3 else 1 / 3
+            factor = 2 if monotonic_s(self._clock) - began_s < SLICE_S / 3 else 1 / 3
             self._stride_s = max(shortest_s, min(longest_s, self._stride_s * factor))
         self.is_behind = self._has_work
 

@@ -3,7 +3,7 @@
 from ledger_core import CLOCK_SKEW_MAX_US
 from ledger_core.units import US_PER_S
 from tangleway.runtime import ClockOffset, Runtime, SystemClock
-from tangleway.runtime.ledger.clock_offset import LOOK_AGAIN_S
+from tangleway.runtime.ledger.clock_offset import RECHECK_INTERVAL_S
 
 CHECK_INTERVAL_S = 30.0
 """How long visitors may have to wait after the machine's clock has jumped. [real s]"""
@@ -14,7 +14,7 @@ async def follow_ledger_time(runtime: Runtime) -> None:
     clock = runtime.clock
     while isinstance(clock, SystemClock):
         offset = ClockOffset()
-        await offset.look(runtime.ledger, clock)
+        await offset.measure(runtime.ledger, clock)
         clock.ahead_us += offset.ahead_us
         is_wrong = abs(clock.ahead_us) > CLOCK_SKEW_MAX_US
         if offset.ahead_us and not is_wrong:
@@ -25,4 +25,4 @@ async def follow_ledger_time(runtime: Runtime) -> None:
                 " time server",
                 ahead_s=round(clock.ahead_us / US_PER_S),
             )
-        await clock.sleep(LOOK_AGAIN_S if is_wrong else CHECK_INTERVAL_S)
+        await clock.sleep(RECHECK_INTERVAL_S if is_wrong else CHECK_INTERVAL_S)

@@ -152,7 +152,7 @@ async def test_repeated_unpaid_exit_requests_do_not_lock_up_the_kiosks_money(flo
             refused = await at.kiosk.begin(str(number), empty_card, await at.kiosk.way_out(stay))
             await refused.is_over.wait()
             await at.kiosk.confirm_left(refused.sale)
-            await at.kiosk.take_back_left(await at.kiosk.sale(str(number)))
+            await at.kiosk.retract_exit_report(await at.kiosk.sale(str(number)))
 
         assert max(each.quote.at_most for each in at.kiosk.sales.inside()) > up_to
         await check_serves_visitor(at, up_to)

@@ -51,7 +51,7 @@ async def asks_for_the_exit(square: Square) -> None:
         await kiosk.begin("out", card, await kiosk.lost_ticket("square"))
         return
 
-    await kiosk.take_back_left(sale)
+    await kiosk.retract_exit_report(sale)
     if (shown := await kiosk.way_out(await square.sale("anna"))) is not None:
         await kiosk.begin("out", card, shown)
     else:

@@ -7,7 +7,7 @@ import pytest
 from ledger_core import InputError
 from tangleway.buying import OfferRefusedError, PurchaseOrder, Visit
 from tangleway.cli.buy import steps as buy_steps
-from tangleway.cli.buy.left import report_left, take_back_left
+from tangleway.cli.buy.left import report_left, retract_exit_report
 from tests.support.town.cars import SQUARE
 from tests.support.town.shops import HOUR_PRICE, Shop, car_park, open_shop
 from tests.support.town.tasks import run_trip, town_of
@@ -108,14 +108,14 @@ async def test_driver_can_retract_the_report_that_the_car_has_left_and_pays_in_f
     order = PurchaseOrder(seller="square", time_s=7_200)
     async with town.playing(step_s=0.1), open_shop(town, car_park()) as shop, anna(town) as buyer:
         with pytest.raises(OfferRefusedError, match="no parking session that could resume"):
-            await take_back_left(buyer, "square", at_most=None)
+            await retract_exit_report(buyer, "square", at_most=None)
         visit, purchase = await begin(buyer, order)
         await presume_gone(shop, ending=visit)
         await purchase.result()
         await report_left(buyer, "square", visit)
         await town.clock.sleep_story(3_000)
 
-        assert "drive to the exit" in await take_back_left(buyer, "square", at_most=None)
+        assert "drive to the exit" in await retract_exit_report(buyer, "square", at_most=None)
         await town.clock.sleep(5)
         (parked,) = shop.backend._stays._cars.values()
         assert (parked.left_us > 0, await buyer.interrupted_visit()) == (True, None)

@@ -31,7 +31,7 @@ class Machine:
             return SimpleNamespace(at_us=at_us, is_unsure=ledger == "unsure")
 
         if ledger != "silent":
-            await ClockOffset().look(SimpleNamespace(info=info), self.clock)
+            await ClockOffset().measure(SimpleNamespace(info=info), self.clock)
 
 
 LEDGERS = pytest.mark.parametrize(

@@ -23,7 +23,7 @@ from tangleway.buying import (
     read_card,
 )
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.buy.left import report_left, take_back_left
+from tangleway.cli.buy.left import report_left, retract_exit_report
 from tangleway.cli.buy.lines import result_lines, seller_facts, seller_lines
 from tangleway.cli.buy.steps import Checkout
 from tangleway.operations.folders.card_node import node_of_card
@@ -171,7 +171,7 @@ async def _say_inside(card: PrepaidCard, seller: str, folder: Path, *, at_most: 
     async with CardBuyer.open(card, folder=folder) as buyer:
         adopt_currency(buyer.runtime.currency)
         limit = None if at_most is None else buyer.runtime.currency.parse(at_most) or 1
-        return await take_back_left(buyer, seller, at_most=limit)
+        return await retract_exit_report(buyer, seller, at_most=limit)
 
 
 def _print_answer(text: str, *, json: bool) -> int:

@@ -59,7 +59,7 @@ async def report_left(buyer: CardBuyer, seller: str, visit: Visit | None) -> str
     )
 
 
-async def take_back_left(buyer: CardBuyer, seller: str, *, at_most: int | None) -> str:
+async def retract_exit_report(buyer: CardBuyer, seller: str, *, at_most: int | None) -> str:
     """Tell a car park that the car is inside after all, pay for its way out, and say what was due.
 
     Args:

@@ -18,7 +18,7 @@ from tangleway.basics.limits import KIOSK_KEPT_PRICES, KIOSK_PRICE_QUESTIONS
 from tangleway.basics.python_versions import shielded
 from tangleway.basics.turns import Turns
 from tangleway.kiosk.reasons import Reason
-from tangleway.runtime import Clock, end_tasks, physics_s
+from tangleway.runtime import Clock, end_tasks, monotonic_s
 
 ANSWERS_KEPT_MAX = KIOSK_KEPT_PRICES.most
 """Maximum number of stored answers. Without a limit, questions about invented outlets could fill
@@ -89,7 +89,7 @@ class SharedAnswers(Generic[_QuestionT, _AnswerT]):
 
     def _known_answer(self, question: _QuestionT) -> asyncio.Task[_AnswerT] | None:
         """Return the request for a question, if it is running or was answered a moment ago."""
-        if self._until_s.get(question, math.inf) <= physics_s(self._clock):
+        if self._until_s.get(question, math.inf) <= monotonic_s(self._clock):
             self._drop(question)
         return self._asked.get(question)
 
@@ -113,4 +113,4 @@ class SharedAnswers(Generic[_QuestionT, _AnswerT]):
         except TimeoutError as error:
             raise UnavailableError(Reason.NO_ANSWER) from error
         finally:
-            self._until_s[question] = physics_s(self._clock) + self._kept_s
+            self._until_s[question] = monotonic_s(self._clock) + self._kept_s

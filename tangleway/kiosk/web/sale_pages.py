@@ -332,7 +332,7 @@ class SalePages:
                 await self._kiosk.confirm_left(sale, client=client)
         elif action == "inside":
             with suppress(TanglewayError):  # The button stays.
-                await self._kiosk.take_back_left(sale, client=client)
+                await self._kiosk.retract_exit_report(sale, client=client)
         raise web.HTTPSeeOther(f"/sale/{sale.number}")
 
     async def _leave_or_ask_again(self, request: web.Request, sale: VisitorSale) -> bool:

@@ -40,7 +40,7 @@ from tangleway.negotiation import (
 )
 from tangleway.negotiation.messages import Explanation, ReasonDetail
 from tangleway.node.client import Absent, Forgotten, Found
-from tangleway.runtime.clock import Clock, physics_s
+from tangleway.runtime.clock import Clock, monotonic_s
 from tangleway.runtime.ledger.payment_fate import (
     ACCEPTED,
     PaymentFate,
@@ -386,7 +386,7 @@ class _RetryTimer:
         Call it whenever the node gives such an answer: that it does not know a record, or that a
         clock is wrong.
         """
-        now_s = physics_s(self._clock)
+        now_s = monotonic_s(self._clock)
         if self._since_s is None:
             self._since_s = now_s
         return now_s - self._since_s >= seconds

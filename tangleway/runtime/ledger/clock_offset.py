@@ -15,16 +15,16 @@ from structlog.typing import FilteringBoundLogger
 from ledger_core import CLOCK_SKEW_MAX_US, TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.basics.python_versions import runtime_checkable
-from tangleway.runtime.clock import Clock, confirm_time, physics_s
+from tangleway.runtime.clock import Clock, confirm_time, monotonic_s
 from tangleway.runtime.ledger.port import LedgerPort
 
-LOOK_S = 60.0
+MEASURE_INTERVAL_S = 60.0
 """Interval for checking the ledger's time. [real s]"""
 
-LOOK_AGAIN_S = 5.0
+RECHECK_INTERVAL_S = 5.0
 """The interval while the clocks differ, because either may be corrected at any moment. [real s]"""
 
-PATIENCE_S = 2.0
+TIMEOUT_S = 2.0
 """How long a seller waits for the ledger's time when it starts. It is short, because cars may
 already be waiting. [real s]"""
 
@@ -68,19 +68,19 @@ class ClockOffset:
             " ledger's: set it, because buyers may get nothing here until then"
         )
 
-    async def look(self, ledger: LedgerPort, clock: Clock) -> None:
+    async def measure(self, ledger: LedgerPort, clock: Clock) -> None:
         """Ask the node for its time once; if it is unavailable, change nothing."""
         if not isinstance(ledger, TimedLedger):
             confirm_time(clock, clock.now_us())
             self.is_checked = True
             return
-        asked_s = physics_s(clock)  # The time of day may be set before the answer comes.
+        asked_s = monotonic_s(clock)  # The time of day may be set before the answer comes.
         with contextlib.suppress(TanglewayError, TimeoutError):
-            async with clock.timeout(PATIENCE_S):
+            async with clock.timeout(TIMEOUT_S):
                 info = await ledger.info()
             if getattr(info, "is_unsure", False):
                 return  # It runs on a copy, and its clock is not confirmed.
-            way_back_us = round((physics_s(clock) - asked_s) / 2 * US_PER_S)
+            way_back_us = round((monotonic_s(clock) - asked_s) / 2 * US_PER_S)
             ahead_us = clock.now_us() - way_back_us - info.at_us
             self.ahead_us = ahead_us if abs(ahead_us) > CLOCK_SKEW_MAX_US else 0
             confirm_time(clock, info.at_us)
@@ -99,11 +99,11 @@ class ClockOffset:
         """
         while True:
             before = bool(self.fault)
-            await self.look(ledger, clock)
+            await self.measure(ledger, clock)
             if self.fault and not before:
                 log.warning(self.fault)
             elif before and not self.fault:
                 log.info("the clock is right again")
             if once and self.is_checked:
                 await asyncio.Event().wait()
-            await clock.sleep(LOOK_AGAIN_S if self.ahead_us else LOOK_S)
+            await clock.sleep(RECHECK_INTERVAL_S if self.ahead_us else MEASURE_INTERVAL_S)

@@ -36,7 +36,7 @@ from tangleway.negotiation import (
     Usage,
     cause_of,
 )
-from tangleway.runtime.clock import Clock, physics_s
+from tangleway.runtime.clock import Clock, monotonic_s
 from tangleway.runtime.errors import PlaceTakenError
 from tangleway.runtime.journal.note_kinds import NoteKind, NoteName
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
@@ -122,7 +122,7 @@ class PlaceAccess:
         self._cars_at_start: dict[str, Occupancy] = {}
         self._unsaved: set[str] = set()
         self._detected_at_s: dict[str, float] = {}
-        """When each place's latest car came, on the clock of `physics_s`; not saved. [real s]"""
+        """When each place's latest car came, on the clock of `monotonic_s`; not saved. [real s]"""
         self._absent_buyers: dict[bytes, _AbsentBuyer] = {}
 
     # A sale: a car comes, its buyer is offered a place, starts there, and is served.
@@ -130,7 +130,7 @@ class PlaceAccess:
     async def see(self, place: ServicePlace, *, has_car: bool) -> None:
         """Begin or end a place's record, as its device reports."""
         if has_car and not self.has_car(place.name):
-            self._detected_at_s[place.name] = physics_s(self._clock)
+            self._detected_at_s[place.name] = monotonic_s(self._clock)
             await self._save(place.name, Occupancy(since_us=self._clock.now_us()))
             if self.was_kept_in_vain(place.name):
                 self.note_missed(place.name)
@@ -413,7 +413,7 @@ class PlaceAccess:
             buyer: The account that has paid, or would have.
             awaited_s: How long its place has waited for the car; None if the car had come. [real s]
         """
-        now_s = physics_s(self._clock)
+        now_s = monotonic_s(self._clock)
         recent = {
             key: absent
             for key, absent in self._absent_buyers.items()
@@ -425,7 +425,7 @@ class PlaceAccess:
     def _is_absent(self, buyer: bytes) -> bool:
         """Return whether a buyer's car has recently left, or did not come in time."""
         absent = self._absent_buyers.get(buyer)
-        return absent is not None and physics_s(self._clock) < absent.at_s + LEFT_S
+        return absent is not None and monotonic_s(self._clock) < absent.at_s + LEFT_S
 
     def _places_of_late_car(self, buyer: bytes, places: Iterable[PlaceT]) -> list[PlaceT]:
         """Return the place to which a buyer's car has probably come, although too late.

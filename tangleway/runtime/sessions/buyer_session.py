@@ -69,7 +69,7 @@ from tangleway.negotiation import (
     unseal,
 )
 from tangleway.negotiation.messages import CarEvidence, ReasonDetail, attach_ticket, detach_ticket
-from tangleway.runtime.clock import physics_s
+from tangleway.runtime.clock import monotonic_s
 from tangleway.runtime.errors import (
     ConnectionClosedError,
     EndpointError,
@@ -161,7 +161,7 @@ class BuyerSession(Session):
         self._checks = LedgerChecks(runtime.ledger, runtime.wallet, runtime.clock)
         self._endpoint = endpoint
         self._connection = self._connect(endpoint)
-        self._received_s = physics_s(runtime.clock)
+        self._received_s = monotonic_s(runtime.clock)
         self._next_change = asyncio.Event()
         self._changes = 0
         self._is_aborted = False
@@ -358,7 +358,7 @@ class BuyerSession(Session):
                 if connection is self._connection:  # Otherwise, it was replaced.
                     return
             else:
-                self._received_s = physics_s(self._runtime.clock)
+                self._received_s = monotonic_s(self._runtime.clock)
                 if ticket and 0 <= envelope.number <= COUNTERS_MAX:
                     # A repeated request gets another offer, which the dialogue ignores.
                     self._tickets.setdefault(envelope.number, ticket)
@@ -729,7 +729,7 @@ class BuyerSession(Session):
         if not is_running or memory.awaits_ledger:
             return 0.0
         started_s = (self.now().at_us - memory.started.at_us) / US_PER_S if memory.started else 0
-        return min(started_s, physics_s(self._runtime.clock) - self._received_s)
+        return min(started_s, monotonic_s(self._runtime.clock) - self._received_s)
 
     async def reaches_seller(self, *, within_s: float) -> bool:
         """Replace the connection at once, and return whether the seller accepts the new one."""

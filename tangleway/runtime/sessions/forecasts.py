@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ledger_core.units import MS_PER_S, S_PER_DAY, S_PER_HOUR, US_PER_S
 from tangleway.negotiation import Cfp, DialogueState, Forecast, Refusal, Service, Terms
-from tangleway.runtime.clock import Clock, physics_s
+from tangleway.runtime.clock import Clock, monotonic_s
 from tangleway.runtime.places.places import PlaceState, ServicePlace
 from tangleway.runtime.sessions.base_seller import BaseSeller, ExpectedCar
 from tangleway.runtime.sessions.waiting_list import FULL, WaitingList
@@ -58,7 +58,9 @@ class Forecasts:
         if call.service is not Service.CHARGE:
             return None
 
-        self._open_offers[answer.place] = _OpenOffer(memory.dialogue, call, physics_s(self._clock))
+        self._open_offers[answer.place] = _OpenOffer(
+            memory.dialogue, call, monotonic_s(self._clock)
+        )
         asking = ExpectedCar(call.needs, may_stay_s=self._leaves_in_s(call))
         cars = self._cars() | {answer.place: asking}
         charge_s = self._seller.charging_ends_s(cars).get(answer.place, 0.0)
@@ -106,7 +108,7 @@ class Forecasts:
         return cars
 
     def _undecided_cars(self, *, but: str) -> dict[str, ExpectedCar]:
-        since_s = physics_s(self._clock) - DECIDES_S
+        since_s = monotonic_s(self._clock) - DECIDES_S
         return {
             place.name: self._expected_car(offer.call)
             for place in self._seller.queued_places

@@ -28,7 +28,7 @@ from tangleway.negotiation import (
 )
 from tangleway.negotiation.messages import IssuedReceipt
 from tangleway.node.client import Found
-from tangleway.runtime.clock import physics_s
+from tangleway.runtime.clock import monotonic_s
 from tangleway.runtime.debts import DebtEntry, DebtKind
 from tangleway.runtime.errors import (
     ReceiptUnwritableError,
@@ -199,7 +199,7 @@ class PaymentCollector:
         memory = self._memory
         if not runtime.proofs.policy.quorum or runtime.clock.now_us() >= memory.hold_until_us:
             return False
-        now_s = physics_s(runtime.clock)
+        now_s = monotonic_s(runtime.clock)
         if not self._lost_hold_until_s:  # The wait begins with the first call.
             self._lost_hold_until_s = now_s + OTHERS_S
         return now_s < self._lost_hold_until_s and not await self._checks.is_pruned(memory.hold)

@@ -34,7 +34,7 @@ from tangleway.negotiation import (
     ends_us,
 )
 from tangleway.node.client import Found
-from tangleway.runtime.clock import physics_s
+from tangleway.runtime.clock import monotonic_s
 from tangleway.runtime.errors import PaymentLostError
 from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.ledger import ACCEPTED, latest_with_partner
@@ -74,7 +74,7 @@ class LostPayments:
             SessionReceiptError: There was no payment, so there is nothing to prove.
             UnavailableError: The node is offline, or other agents may still submit missing records.
         """
-        now_s = physics_s(self._runtime.clock)
+        now_s = monotonic_s(self._runtime.clock)
         lost_since_s = self._lost_since_s.setdefault(memory.dialogue, now_s)
 
         # A hold may have been closed by another record. If it was not, and nothing was paid or the

@@ -19,7 +19,7 @@ from typing import Self
 from tangleway.basics.limits import WAITING_CARS
 from tangleway.negotiation import OFFER_S, Cause, Cfp, DialogueState, Refusal, Terms
 from tangleway.negotiation.messages import ReasonDetail
-from tangleway.runtime.clock import Clock, physics_s
+from tangleway.runtime.clock import Clock, monotonic_s
 from tangleway.runtime.links import Listener
 from tangleway.runtime.places.places import PlaceState, ServicePlace
 from tangleway.runtime.sessions.base_seller import BaseSeller
@@ -93,7 +93,7 @@ class WaitingList:
         if memory.ended and memory.cause not in FULL:
             self._waiters.pop(memory.partner, None)
         else:
-            until_s = physics_s(self._clock) + (SILENT_S if memory.ended else OFFER_S)
+            until_s = monotonic_s(self._clock) + (SILENT_S if memory.ended else OFFER_S)
             earlier = self._waiters.get(memory.partner)
             if earlier and not earlier.memory.ended and not memory.ended:
                 until_s = earlier.until_s  # A further offer does not lengthen a turn.
@@ -129,7 +129,7 @@ class WaitingList:
             await self._wait_for_change()
             await self._clock.sleep(CALL_PAUSE_S)
             self._changed.clear()
-            now_s = physics_s(self._clock)
+            now_s = monotonic_s(self._clock)
             self._waiters = {key: car for key, car in self._waiters.items() if now_s < car.until_s}
             for waiter in list(self._next_cars(self._waiters.values(), self._count_free())):
                 if not waiter.has_turn:
@@ -145,7 +145,7 @@ class WaitingList:
         clock = self._clock
         now_s = self._clock.story_s()
         kept_s = [place.until_s - now_s for place in self._places if place.until_s > now_s]
-        turn_s = min(waiter.until_s for waiter in self._waiters.values()) - physics_s(clock)
+        turn_s = min(waiter.until_s for waiter in self._waiters.values()) - monotonic_s(clock)
         with contextlib.suppress(TimeoutError):
             async with clock.timeout(min(turn_s, min(kept_s, default=math.inf) / clock.speed)):
                 await self._changed.wait()

@@ -50,7 +50,7 @@ RARER = {
     "tangleway.kiosk.sales.charges.SILENCE_CHECK_INTERVAL_S": 600,
     "tangleway.kiosk.sales.charges.PAUSE_CHECK_INTERVAL_S": 600,
     "tangleway.runtime.sessions.buyer_session.SILENCE_CHECK_S": 600,
-    "tangleway.runtime.ledger.clock_offset.LOOK_S": 3_600,
+    "tangleway.runtime.ledger.clock_offset.MEASURE_INTERVAL_S": 3_600,
     "tangleway.negotiation.seller.RARE_CHUNK_S": 900,
     "tangleway.kiosk.sales.stay_accounts.CLEAR_S": 86_400,
     "tangleway.kiosk.sales.refunds.CHECK_S": 600,

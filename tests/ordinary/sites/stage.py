@@ -53,7 +53,7 @@ ROUTINE = {
     "tangleway.kiosk.kiosk.KEY_CHECK_INTERVAL_S": 600,
     "tangleway.kiosk.sale_receipts.ISSUE_INTERVAL_S": 600,
     "tangleway.kiosk.old_copy.CHECK_INTERVAL_S": 600,
-    "tangleway.runtime.ledger.clock_offset.LOOK_S": 600,
+    "tangleway.runtime.ledger.clock_offset.MEASURE_INTERVAL_S": 600,
 }
 """Work that is done more rarely than in the product, to save processor time."""
 

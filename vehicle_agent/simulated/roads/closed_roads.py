@@ -6,7 +6,7 @@ that is already on that road pays and passes as usual.
 
 from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.negotiation import SERVICES, Service
-from tangleway.runtime import Runtime, physics_s
+from tangleway.runtime import Runtime, monotonic_s
 from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.roads.road import RouteCrossing
 
@@ -52,9 +52,9 @@ class ClosedRoads:
     async def wait_until_open(self, gate: str, *, at_most_s: float) -> bool:
         """Wait for a closed gate; return whether it has opened in time. [real s]"""
         self._car.report(f"waiting for {gate} to open", VehicleActivity.OTHER)
-        until_s = physics_s(self._clock) + at_most_s
+        until_s = monotonic_s(self._clock) + at_most_s
         while await self._is_closed(gate, within_s=ADVERT_WAIT_S[0]):
-            if (left_s := until_s - physics_s(self._clock)) <= 0:
+            if (left_s := until_s - monotonic_s(self._clock)) <= 0:
                 return False
             await self._discovery.wait_for_change(left_s)
         return True

@@ -16,7 +16,7 @@ from tangleway.negotiation import (
     is_fully_charged,
 )
 from tangleway.negotiation.exposure import expected_power_w
-from tangleway.runtime import BuyerSession, Clock, end_tasks, physics_s
+from tangleway.runtime import BuyerSession, Clock, end_tasks, monotonic_s
 from vehicle_agent.simulated.market.appraisal import costs_more_than_offered
 from vehicle_agent.simulated.market.attempts import SellerSearch, is_enough, was_only_slow
 from vehicle_agent.simulated.market.sellers import SEEK_S
@@ -97,21 +97,21 @@ class ChargeWatch:
         last_energy_s = clock.story_s()
         has_stopped = False
         stay_s = max(step.stays_s, self._times.stay_left_s(step))
-        give_up_at_s = physics_s(clock) + max(STANDSTILL_S, stay_s / clock.speed)
+        give_up_at_s = monotonic_s(clock) + max(STANDSTILL_S, stay_s / clock.speed)
         async for memory in session.progress():
             is_planned = memory.waits_until_us > 0 and clock.story_s() < (step.ready_s or 0)
             if is_planned or visit.energy_wh >= last_checked_wh + STANDSTILL_WH:
                 last_checked_wh = visit.energy_wh
                 last_energy_s = clock.story_s()
-                give_up_at_s = max(give_up_at_s, physics_s(clock) + STANDSTILL_S)
+                give_up_at_s = max(give_up_at_s, monotonic_s(clock) + STANDSTILL_S)
             elif _is_queued(memory, clock) and clock.story_s() < last_energy_s + TURN_S:
-                give_up_at_s = max(give_up_at_s, physics_s(clock) + COMEBACK_S)
+                give_up_at_s = max(give_up_at_s, monotonic_s(clock) + COMEBACK_S)
             elif (
                 not has_stopped
-                and give_up_at_s < physics_s(clock) + COMEBACK_S
+                and give_up_at_s < monotonic_s(clock) + COMEBACK_S
                 and await self._waits_for_offline_charger(step, since_s=last_energy_s)
             ):
-                give_up_at_s = physics_s(clock) + COMEBACK_S
+                give_up_at_s = monotonic_s(clock) + COMEBACK_S
 
             self._charge_battery(memory)
             # A car that sells stays even if it is full: its site decides on the power.
@@ -124,7 +124,7 @@ class ChargeWatch:
             reason = ""
             if not memory.sells and (visit.energy_wh >= wanted_wh or battery.demand_w == 0):
                 reason = HAS_ENOUGH
-            elif physics_s(clock) >= give_up_at_s:
+            elif monotonic_s(clock) >= give_up_at_s:
                 reason = memory.obstacle or "no energy came"
             elif costs_more_than_offered(
                 memory, charge_s=charge_s, start_percent=self._context.settings.purse.start_percent
@@ -228,8 +228,8 @@ class ChargeWatch:
                 free_until_us = max(free_until_us, memory.call.car.needed_us)
             if memory.bill.usage.idle_s > billed_s or self._clock.now_us() < free_until_us:
                 billed_s = memory.bill.usage.idle_s
-                give_up_at_s = physics_s(self._clock) + STANDSTILL_S
-            if physics_s(self._clock) >= give_up_at_s:
+                give_up_at_s = monotonic_s(self._clock) + STANDSTILL_S
+            if monotonic_s(self._clock) >= give_up_at_s:
                 await session.stop(HAS_ENOUGH)
                 return
 

@@ -38,7 +38,7 @@ from tangleway.runtime import (
     DebtEntry,
     DebtKind,
     Runtime,
-    physics_s,
+    monotonic_s,
 )
 from vehicle_agent.budget import Budget, Expenses
 from vehicle_agent.errors import LockedInError
@@ -183,7 +183,7 @@ class ParkingStays:
                 return was_inside or ending is Ending.PAYS_LATER
 
             was_inside = True
-            began_s = physics_s(self._clock)
+            began_s = monotonic_s(self._clock)
             await self._use_agreement(visit, session, left_s=left_s)
             # An agreement that has ended is renewed for a while; an open one means being stuck.
             memory = session.memory
@@ -195,7 +195,7 @@ class ParkingStays:
                 raise LockedInError("the car park does not end the parking session")
 
             # The agreement has ended at once, and the car is still inside: renew ever more slowly.
-            if visit.stay is not None and physics_s(self._clock) - began_s < CLOSE_S:
+            if visit.stay is not None and monotonic_s(self._clock) - began_s < CLOSE_S:
                 await self._pause(pause_s, until_s=until_s)
                 next_pause_s = 2 * pause_s if pause_s else ASK_AGAIN_S
                 pause_s = min(RENEW_PAUSE_MAX_S, next_pause_s)

@@ -39,7 +39,7 @@ def shorten_waits():
         from tangleway.runtime.ledger import clock_offset
 
         clock.PATIENCE_US = patience_s * 10**6
-        clock_offset.LOOK_S = patience_s
+        clock_offset.MEASURE_INTERVAL_S = patience_s
         ledger_time.CHECK_INTERVAL_S = patience_s / 2
 
 

@@ -133,7 +133,7 @@ def test_seller_delivering_more_than_one_instalment_ahead_of_payment_is_detected
         vouched=50,
         slice=100,
     )
-    watch.take_news("mill", cast("SessionNews", {**news, **changes}))
+    watch.check_telemetry("mill", cast("SessionNews", {**news, **changes}))
     assert broken(watch) == names
 
 
@@ -146,6 +146,6 @@ def test_unfinished_vehicles_are_listed_with_their_reason_or_activity() -> None:
         ("bert", "charging at mill", "charging"),
         ("cleo", "done", "done"),
     ):
-        watch.take_news(name, cast("SessionNews", {"doing": doing, "activity": activity}))
+        watch.check_telemetry(name, cast("SessionNews", {"doing": doing, "activity": activity}))
     assert watch.unfinished == ("anna gave up: nobody sells for 6", "bert was charging at mill")
     assert not broken(watch)

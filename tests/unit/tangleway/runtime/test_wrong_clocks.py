@@ -17,7 +17,7 @@ from tangleway.negotiation import (
 )
 from tangleway.negotiation.dialogue import ANSWER_S
 from tangleway.runtime import AgentSettings, Runtime
-from tangleway.runtime.clock import ManualClock, pass_turns, physics_s
+from tangleway.runtime.clock import ManualClock, monotonic_s, pass_turns
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.ledger.checks import ASK_AGAIN_S, UNSEEN_S, LedgerChecks
 from tests.support.patience import PATIENCE_S
@@ -149,12 +149,12 @@ async def after_the_clock_was_set_back(
 ) -> ResultT:
     """Return an answer that is there once the node has not known a hold for long enough."""
     asking = asyncio.create_task(question)
-    began_s = physics_s(clock)
-    while not asking.done() and physics_s(clock) - began_s < 2 * UNSEEN_S:
+    began_s = monotonic_s(clock)
+    while not asking.done() and monotonic_s(clock) - began_s < 2 * UNSEEN_S:
         await clock.advance(ASK_AGAIN_S)
         clock.wrong_us = 0
     assert asking.done(), "it would wait for an hour"
-    assert physics_s(clock) - began_s >= UNSEEN_S
+    assert monotonic_s(clock) - began_s >= UNSEEN_S
     return await asking
 
 
