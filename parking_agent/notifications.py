@@ -4,7 +4,7 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 
 from parking_agent.settings import ParkingSettings, TollSettings
 from tangleway.runtime import BaseSeller, Runtime
-from tangleway.runtime.sessions.seller_status import SellerStatus
+from tangleway.runtime.sessions.seller.status import SellerStatus
 
 
 def posting_alerts(

@@ -65,8 +65,8 @@ from tangleway.runtime import (
 )
 from tangleway.runtime.journal.note_kinds import NoteKind, NoteName, forget_damaged
 from tangleway.runtime.journal.notes import JournalNotes
-from tangleway.runtime.sessions.bank_refunds import refund_bank_payment
-from tangleway.runtime.sessions.receipt_refunds import refund_receipt
+from tangleway.runtime.sessions.settlement.bank_refunds import refund_bank_payment
+from tangleway.runtime.sessions.settlement.receipt_refunds import refund_receipt
 
 ORDER_NOTE = NoteKind("order/", NotedOrder)
 """Prefix of the journal key for a command. The time at which the command arrived follows it."""

@@ -47,7 +47,7 @@ AREAS = {
         ),
     ),
     "refunds": (
-        ("tangleway/runtime/sessions/*refunds.py", "tangleway/kiosk/sales/refunds.py"),
+        ("tangleway/runtime/sessions/*/*refunds.py", "tangleway/kiosk/sales/refunds.py"),
         ("tests/unit/**/test_*refund*.py", "tests/unit/tangleway/runtime/sessions/test_selling.py"),
     ),
     "power": (

@@ -18,7 +18,7 @@ from tangleway.alerts.problem import Problem, Severity
 from tangleway.basics.commands import command_line
 from tangleway.basics.quantity_text import kw_text
 from tangleway.capacity import CapacitySource
-from tangleway.runtime.sessions.seller_status import SellerStatus
+from tangleway.runtime.sessions.seller.status import SellerStatus
 
 CHECK_INTERVAL_S = 5.0
 """Shortest interval between two checks, which look at all cars and limits. [simulated s]"""

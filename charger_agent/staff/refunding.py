@@ -10,8 +10,8 @@ from charger_agent.staff.messages import SiteCommand, SiteReply
 from charger_agent.staff.running_site import RunningSite
 from ledger_core import InputError, TanglewayError
 from tangleway.runtime import Refunds
-from tangleway.runtime.sessions.bank_refunds import refund_bank_payment
-from tangleway.runtime.sessions.receipt_refunds import refund_receipt, refunded_for
+from tangleway.runtime.sessions.settlement.bank_refunds import refund_bank_payment
+from tangleway.runtime.sessions.settlement.receipt_refunds import refund_receipt, refunded_for
 
 ID_DIGITS_MIN = 6
 """The shortest start of a sale's id. The command line has turned a receipt's number into ids."""

@@ -80,7 +80,7 @@ from tangleway.runtime import (
     terms_for,
 )
 from tangleway.runtime.seller_changes import SellerChange
-from tangleway.runtime.sessions.tolls import TollSeller
+from tangleway.runtime.sessions.seller.toll_booth import TollSeller
 
 CROSSINGS_KEPT = 10_000
 """Maximum number of crossings that are kept in memory. A busy lane has as many in a day. Older ones

@@ -10,7 +10,7 @@ from tangleway.negotiation import PLACE_LENGTH_MAX, SERVICES, Service
 from tangleway.pricing.own_seller import load_seller
 from tangleway.pricing.own_shop import OwnShop
 from tangleway.runtime import AgentKind, AgentSettings, Runtime
-from tangleway.runtime.sessions.shop import ItemSale, Shop
+from tangleway.runtime.sessions.seller.shop import ItemSale, Shop
 from tangleway.settings import MONEY
 from vehicle_agent import Position
 

@@ -58,8 +58,8 @@ from tangleway.node.server.late_vouchers import LateVouchers
 from tangleway.node.snapshots import SnapshotManager
 from tangleway.node.validator import LedgerJudge
 from tangleway.runtime import Wallet
-from tangleway.runtime.sessions import credit_notes
-from tangleway.runtime.sessions.customers import CustomerAccounts
+from tangleway.runtime.sessions.seller.customers import CustomerAccounts
+from tangleway.runtime.sessions.settlement import credit_notes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -22,7 +22,8 @@ from tangleway.runtime import AgentSettings, Entry, MemoryJournal, Telemetry
 from tangleway.runtime.discovery import discovery, presence
 from tangleway.runtime.ledger import checks, wallet
 from tangleway.runtime.links import link, memory_link
-from tangleway.runtime.sessions import buyer_session, meter_polling
+from tangleway.runtime.sessions.buyer import purchase
+from tangleway.runtime.sessions.seller import meter_polling
 from tests.adversaries.script import Script
 from tests.adversaries.seller import AnySeller
 from tests.support.patience import beside
@@ -38,7 +39,7 @@ SELDOM = (
     (discovery, "LIFETIME_S", 3_600),
     (discovery, "REFRESH_S", 1_200.0),
     (discovery, "CHECK_S", 1_200.0),
-    (buyer_session, "FOLLOW_S", 60.0),
+    (purchase, "FOLLOW_S", 60.0),
     (checks, "ASK_AGAIN_S", 20.0),
     (wallet, "TRY_AGAIN_S", 2.0),
     (meter_polling, "POLL_MAX_S", 1.0),

@@ -11,7 +11,7 @@ from tangleway.kiosk.bank.staff_refunds import StaffRefunds
 from tangleway.kiosk.sale_receipts import ReceiptIssuer
 from tangleway.runtime import Refunds
 from tangleway.runtime.accounts import ReceiptBook
-from tangleway.runtime.sessions.receipt_refunds import refund_receipt
+from tangleway.runtime.sessions.settlement.receipt_refunds import refund_receipt
 from tests.support.kiosk.bank_card_town import CENT, EURO, SQUARE, open_street
 
 

@@ -20,7 +20,7 @@ from tangleway.runtime import MemoryLink
 from tangleway.runtime.discovery.presence import AgentState
 from tangleway.runtime.discovery.shared_news import FOR_OPERATOR, SHARED, opened_message
 from tangleway.runtime.links import TopicKind
-from tangleway.runtime.sessions.seller_status import SellerStatus
+from tangleway.runtime.sessions.seller.status import SellerStatus
 from tests.cars.road import AT_M, PLATES, TOLL, trip
 from tests.support.node.small_street import small_street
 from tests.support.node.street import HandClock

@@ -15,7 +15,7 @@ from scenarios.simulation.loop import VirtualLoop
 from scenarios.simulation.world import World
 from tangleway.lab.fakes import find_fake, obey
 from tangleway.runtime import end_tasks
-from tangleway.runtime.sessions import meter_polling
+from tangleway.runtime.sessions.seller import meter_polling
 from tests.charging_outages.buyers import agent_type
 from tests.support.chargers import mqtt_site
 from tests.support.chargers.memory_broker import MemoryBroker, cut_client

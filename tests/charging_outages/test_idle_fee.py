@@ -4,8 +4,8 @@ import msgspec
 import pytest
 
 from charger_agent.sale.between_bills import UNPLUG_S
-from tangleway.runtime.sessions import stalls
-from tangleway.runtime.sessions.customers import CUSTOMER_NOTE, CustomerNote
+from tangleway.runtime.sessions.seller import stalls
+from tangleway.runtime.sessions.seller.customers import CUSTOMER_NOTE, CustomerNote
 from tests.charging_outages.outlet import PRICING, play, price_of
 from tests.support.shares import slow_after
 

@@ -10,14 +10,14 @@ from ledger_core import remembered_signatures
 from scenarios.simulation import ledger_process, world
 from scenarios.simulation.play import rare_collections
 from scenarios.simulation.telemetry import unlogged
-from tangleway.runtime.sessions import meter_polling, seller_status
+from tangleway.runtime.sessions.seller import meter_polling, status
 from tests.adversaries.world import SELDOM
 
 RARER = (
     (ledger_process, "CHECKPOINT_EVERY_S", 30.0),
     (outlet_watch, "WATCH_S", 10.0),
     (meter_polling, "POLL_MAX_S", 2.0),
-    (seller_status, "TELEMETRY_S", 3_600.0),
+    (status, "TELEMETRY_S", 3_600.0),
     (world, "LOOK_S", 10.0),
 )
 """Intervals that are longer than usual, besides those of `SELDOM`. [s]"""

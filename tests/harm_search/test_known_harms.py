@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tangleway.runtime.sessions.customers import CustomerAccounts
+from tangleway.runtime.sessions.seller.customers import CustomerAccounts
 from tests.harm_search import limits
 from tests.harm_search.comparison import Circumstances, additional_harm
 from tests.harm_search.known import known_harms

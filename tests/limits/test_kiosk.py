@@ -19,7 +19,9 @@ from tangleway.kiosk.sales import ended as past_sales
 from tangleway.kiosk.web import server as page_server
 from tangleway.runtime import MemoryJournal, PlaceState, Telemetry
 from tangleway.runtime.clock import ManualClock
-from tangleway.runtime.sessions import buyer_session, meter_polling, receipts, selling
+from tangleway.runtime.sessions.buyer import purchase
+from tangleway.runtime.sessions.seller import main_loop, meter_polling
+from tangleway.runtime.sessions.settlement import ledger_receipts
 from tests.limits.repeating import repeated
 from tests.limits.strangers import lower
 from tests.support.kiosk import cables
@@ -94,8 +96,8 @@ async def test_flood_of_price_requests_for_invented_outlets_does_not_block_a_rea
 
 async def test_price_requests_without_a_sale_do_not_fill_the_journal(town, monkeypatch) -> None:
     """Each request is a negotiation, and no receipt becomes due."""
-    monkeypatch.setattr(receipts, "FORGET_EVERY", 10)
-    monkeypatch.setattr(receipts, "FORGET_UNPAID_EVERY", 20)
+    monkeypatch.setattr(ledger_receipts, "FORGET_EVERY", 10)
+    monkeypatch.setattr(ledger_receipts, "FORGET_UNPAID_EVERY", 20)
     journal = town.journals.setdefault("kiosk", MemoryJournal())
     forget = journal.forget
     monkeypatch.setattr(journal, "forget", lambda kept_max, spared: forget(kept_max=5))
@@ -104,7 +106,7 @@ async def test_price_requests_without_a_sale_do_not_fill_the_journal(town, monke
         for outlet in range(100):
             with pytest.raises(OfferRefusedError):
                 await at.kiosk.quote("mill", f"x{outlet}", client=VISITOR)
-        await town.clock.sleep(2 * buyer_session.LINGER_S)
+        await town.clock.sleep(2 * purchase.LINGER_S)
         assert len(await town.entries("kiosk")) < 30
 
 
@@ -113,7 +115,7 @@ async def test_flood_of_price_requests_for_bays_does_not_delay_the_barrier_pages
     addresses, tmp_path, monkeypatch
 ) -> None:
     """This car park names no bays, so it is asked about invented ones. These answers wait."""
-    monkeypatch.setattr(selling, "ADVERT_PLACES_MAX", 1)
+    monkeypatch.setattr(main_loop, "ADVERT_PLACES_MAX", 1)
     monkeypatch.setattr(questions, "ANSWER_S", 10**6)
     lower(monkeypatch, questions, "KIOSK_PRICE_QUESTIONS", 10)
     request_price, may_answer = SellerOffers._request_price, asyncio.Event()

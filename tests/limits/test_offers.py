@@ -21,9 +21,9 @@ from tangleway.negotiation.messages import TICKET_MARK, attach_ticket, detach_ti
 from tangleway.runtime import PlaceState
 from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.places import PlaceAllowance
-from tangleway.runtime.sessions.crowds import WaitingFrames
-from tangleway.runtime.sessions.customers import CustomerNote
 from tangleway.runtime.sessions.offers import TicketSeal
+from tangleway.runtime.sessions.seller.admission import WaitingFrames
+from tangleway.runtime.sessions.seller.customers import CustomerNote
 from tests.limits.repeating import repeated
 from tests.limits.strangers import CALL, OUTLETS, SMALL_CHARGE, Strangers, charges, street
 from tests.support.patience import beside, until

@@ -20,11 +20,9 @@ from tangleway.negotiation import Cancel, Cfp, Confirm, Needs, Service, State
 from tangleway.runtime import PlaceState, SystemClock
 from tangleway.runtime.links import MemoryListener, ZmqTransport, zmq_transport
 from tangleway.runtime.places import places
-from tangleway.runtime.sessions import (
-    crowds,
-    offers,
-    unused_holds,
-)
+from tangleway.runtime.sessions import offers
+from tangleway.runtime.sessions.seller import admission
+from tangleway.runtime.sessions.settlement import unused_holds
 from tests.limits.repeating import key, repeated
 from tests.limits.strangers import CALL, OUTLETS, SMALL_CHARGE, charges, lower, street
 from tests.support.patience import until
@@ -48,7 +46,7 @@ async def test_flood_of_offer_requests_leaves_no_state_at_the_seller(
     flood, town, monkeypatch
 ) -> None:
     """An offer from before the flood can still be accepted."""
-    lower(monkeypatch, crowds, "WAITING_FRAMES", 40)
+    lower(monkeypatch, admission, "WAITING_FRAMES", 40)
     call = msgspec.structs.replace(CALL, returns_offer=True)
     async with street(town, charger()) as (shop, anna, strangers):
         (session,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
@@ -115,7 +113,7 @@ async def test_unpaid_toll_agreements_are_capped_and_an_honest_car_still_passes(
     flood, town, monkeypatch
 ) -> None:
     """A toll needs no money until the car is there."""
-    monkeypatch.setattr(crowds, "DIALOGUES_MAX", 30)
+    monkeypatch.setattr(admission, "DIALOGUES_MAX", 30)
     async with street(town, gate()) as (shop, anna, strangers):
         for owner in flood.owners():
             await strangers.agree(key(owner), CROSSING)

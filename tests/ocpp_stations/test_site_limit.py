@@ -8,7 +8,7 @@ import pytest
 
 from charger_agent.sale.charging_seller import ChargingSeller
 from scenarios.simulation.world import World
-from tangleway.runtime.sessions import meter_polling
+from tangleway.runtime.sessions.seller import meter_polling
 from tests.support.chargers.virtual_site import site_scenario, virtual_loop
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation

@@ -4,7 +4,7 @@ import pytest
 
 from parking_agent.parking_by_hand import ParkingByHand
 from tangleway.runtime import Wallet
-from tangleway.runtime.sessions.sale import SellerSession
+from tangleway.runtime.sessions.seller.sale import SellerSession
 from tests.parking.bench import HOUR, Relay, car, play
 
 SOON_S = 4.0

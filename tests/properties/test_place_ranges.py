@@ -14,7 +14,7 @@ from tangleway.runtime.discovery.place_names import (
     is_in_ranges,
     place_ranges,
 )
-from tangleway.runtime.sessions.selling import ADVERT_PLACES_MAX, _with_short_places
+from tangleway.runtime.sessions.seller.main_loop import ADVERT_PLACES_MAX, _with_short_places
 from tests.support.adverts import USUAL
 
 NAMES = st.text("a-0129\n٣", max_size=4) | st.text("019", min_size=8, max_size=12)

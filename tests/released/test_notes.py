@@ -16,7 +16,7 @@ from tangleway.extras.till.messages import Token
 from tangleway.negotiation import SignedValue
 from tangleway.negotiation.memory import DialogueState
 from tangleway.runtime.journal import journal, receipt_notes
-from tangleway.runtime.sessions import customers
+from tangleway.runtime.sessions.seller import customers
 from tests.released.releases import record_file
 from vehicle_agent.simulated import progress, step_sums
 

@@ -12,7 +12,7 @@ import tangleway as tw
 from scenarios.schema.demo_keys import demo_key
 from tangleway.cli.example import examples_folder
 from tangleway.runtime import SaleHistory
-from tangleway.runtime.sessions import sale_history
+from tangleway.runtime.sessions.seller import sale_history
 from tangleway.wallet import encode_address
 from tests.support.counted_work import count_calls
 from tests.support.depot import depot, outlets, pricing, read, van

@@ -6,7 +6,7 @@ import pytest
 
 import tangleway as tw
 from tangleway.negotiation import Forecast
-from tangleway.runtime.sessions.forecasts import Forecasts
+from tangleway.runtime.sessions.seller.forecasts import Forecasts
 
 OVERNIGHT = {"leaves_s": "06:30"}
 

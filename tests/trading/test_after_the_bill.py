@@ -241,7 +241,7 @@ async def test_no_idle_fee_accrues_after_an_outage_in_which_cars_could_have_swap
 async def test_a_car_cannot_avoid_the_fee_by_asking_for_one_watt(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("tangleway.runtime.sessions.stalls.STALL_FREE_S", 30)
+    monkeypatch.setattr("tangleway.runtime.sessions.seller.stalls.STALL_FREE_S", 30)
     async with (
         site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,

@@ -11,8 +11,8 @@ from charger_agent import OutletSettings
 from tangleway.negotiation import Envelope, Meter, Reading, SellerDialogue, Service, State, seal
 from tangleway.negotiation.bill import next_chunk
 from tangleway.runtime import BuyerSession, CorrectedClock, DriverSilentError, PlaceState
-from tangleway.runtime.sessions.interruptions import RESUMPTIONS_MAX
-from tangleway.runtime.sessions.pause_watch import PAUSED_LOOK_S
+from tangleway.runtime.sessions.seller.interruptions import RESUMPTIONS_MAX
+from tangleway.runtime.sessions.seller.pause_watch import PAUSED_LOOK_S
 from tests.support.town.cars import car
 from tests.support.town.purchases import MILL, START, WANTED, begin
 from tests.support.town.shopper import shopper

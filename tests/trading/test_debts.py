@@ -32,7 +32,7 @@ from tangleway.runtime import (
 )
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.errors import DeviceFailedError
-from tangleway.runtime.sessions.receipts import ReceiptFetcher
+from tangleway.runtime.sessions.settlement.ledger_receipts import ReceiptFetcher
 from tests.support.dashboard.page_text import lines_of, text
 from tests.support.dashboard.received import at, model_of, news
 from tests.support.old_journals import convert_all, plant

@@ -14,7 +14,7 @@ from tangleway.negotiation.bill import deposit_for
 from tangleway.negotiation.dialogue import ANSWERS_PER_S_MAX
 from tangleway.negotiation.vouchers import DEPOSIT_HOLD_S
 from tangleway.runtime import BuyerSession, end_tasks
-from tangleway.runtime.sessions.payment_collector import PaymentCollector
+from tangleway.runtime.sessions.settlement.payment_collector import PaymentCollector
 from tests.support.town.cars import MILL as MILL_M, car
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.support.town.shopper import CHARGE, Shopper, shopper

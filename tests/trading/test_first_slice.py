@@ -26,7 +26,7 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime import BuyerSession, DriverFaultedError
 from tangleway.runtime.ledger import LedgerChecks, SubmissionOutcome
-from tangleway.runtime.sessions.customers import CustomerNote
+from tangleway.runtime.sessions.seller.customers import CustomerNote
 from tests.support.town.shopper import CHARGE, Shopper, shopper
 from tests.support.town.shops import ENERGY_PRICE, Shop, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town, key_of

@@ -16,7 +16,7 @@ from tangleway.kiosk.bank.provider import Repayments
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.refunds import OrderStatus
 from tangleway.runtime import Runtime
-from tangleway.runtime.sessions.receipt_refunds import amount_to_refund
+from tangleway.runtime.sessions.settlement.receipt_refunds import amount_to_refund
 
 BOOKING_TIMEOUT_S = 3.0
 """How long staff wait for the credit note; after that, it is issued in the background. [real s]"""

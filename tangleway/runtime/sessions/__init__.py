@@ -1,8 +1,10 @@
 """Sessions of buyers and sellers: each carries out one dialogue.
 
-- `sell` and a `BaseSeller` for sellers; `SellerSessions` answers buyers.
-- `BuyerSessions` and its `BuyerSession`s for buyers.
-- `Refunds` of finished sessions.
+- `buyer`: `BuyerSessions` and its `BuyerSession`s.
+- `seller`: `sell` and a `BaseSeller`; `SellerSessions` answers buyers.
+- `settlement`: payments, receipts and `Refunds`.
+
+`session` is what both sides share. `offers` and `waiting_list` come before a session.
 """
 
 from tangleway.basics.lazy_package import attach_stub

@@ -22,7 +22,7 @@ from tangleway.negotiation.messages import ReasonDetail
 from tangleway.runtime.clock import Clock, monotonic_s
 from tangleway.runtime.links import Listener
 from tangleway.runtime.places.places import PlaceState, ServicePlace
-from tangleway.runtime.sessions.base_seller import BaseSeller
+from tangleway.runtime.sessions.seller.interface import BaseSeller
 
 FULL = frozenset({Cause.IN_USE, Cause.FULL, Cause.OUT_OF_ORDER})
 """The causes of refusals after which a car stays on the list: no place is free and works."""

@@ -10,7 +10,7 @@ from prometheus_client.core import Metric
 from tangleway.alerts.metric import alert_metric
 from tangleway.basics.metrics_exporter import Exporter
 from tangleway.node.process import ValidatorCounts, ValidatorExposition
-from tangleway.runtime.sessions.seller_status import seller_metrics
+from tangleway.runtime.sessions.seller.status import seller_metrics
 from tests.documentation.reference.texts import code, page, table
 from tests.support.node.street import HandClock, notary_of, opened
 from tests.support.node.street_exposition import exposition_of

@@ -26,7 +26,7 @@ from tangleway.lab.benchmarks import past_sales
 from tangleway.negotiation import Service
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.accounts import save_period
-from tangleway.runtime.sessions.refunds import ALREADY_REFUNDED
+from tangleway.runtime.sessions.settlement.refunds import ALREADY_REFUNDED
 from tests.integration.support.dated_sales import AMSTERDAM, SQUARE, at, refund, sell
 from tests.integration.support.exported_sales import entry_of
 from tests.support.patience import until

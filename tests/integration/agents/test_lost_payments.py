@@ -23,7 +23,7 @@ from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.errors import DeviceFailedError
 from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE, ReceiptNote, ReceiptState
-from tangleway.runtime.sessions.refunds import Refund
+from tangleway.runtime.sessions.settlement.refunds import Refund
 from tests.support.town.memory_ledger import POLICY
 from tests.support.town.purchases import note, paid
 from tests.support.town.shopper import CHARGE, Shopper, shopper

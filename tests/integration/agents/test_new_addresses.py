@@ -14,7 +14,7 @@ from ledger_core import KeyPair
 from tangleway.alerts.faults import Faults
 from tangleway.runtime import MemoryJournal, SystemClock
 from tangleway.runtime.links import ZmqTransport
-from tangleway.runtime.sessions import seller_sockets
+from tangleway.runtime.sessions.seller import listening
 from tests.support.patience import PATIENCE_S, beside, until
 
 KEY = KeyPair.generate()
@@ -74,9 +74,9 @@ async def test_car_reconnects_quickly_if_its_connection_silently_drops_packets()
 @pytest.mark.parametrize("host", ["0.0.0.0", GONE], ids=["joined now", "joined with 0.3.0"])
 async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, monkeypatch):
     present, adverts = [None], []
-    monkeypatch.setattr(seller_sockets, "ADDRESS_INTERVAL_S", 0.01)
-    monkeypatch.setattr(seller_sockets, "host_towards", lambda _: present[0])
-    monkeypatch.setattr(seller_sockets, "is_own_address", lambda each: each in (host, *present))
+    monkeypatch.setattr(listening, "ADDRESS_INTERVAL_S", 0.01)
+    monkeypatch.setattr(listening, "host_towards", lambda _: present[0])
+    monkeypatch.setattr(listening, "is_own_address", lambda each: each in (host, *present))
 
     async def advertise(_, endpoint):
         adverts.append(endpoint)
@@ -95,7 +95,7 @@ async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, mo
             clock=SystemClock(),
             log=structlog.get_logger(),
         )
-        sockets = seller_sockets.SellerSockets(runtime, advertise)
+        sockets = listening.SellerSockets(runtime, advertise)
         await sockets.open()
         async with beside(sockets.follow_address()):
             await until(lambda: "has no route" in runtime.faults.get("listen", ""))

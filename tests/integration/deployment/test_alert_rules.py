@@ -6,7 +6,7 @@ import subprocess
 
 from prometheus_client import CollectorRegistry, generate_latest
 
-from tangleway.runtime.sessions.seller_status import seller_metrics
+from tangleway.runtime.sessions.seller.status import seller_metrics
 from tests.documentation.reference.metrics import families, full_name
 from tests.support.manual_pages import ROOT
 

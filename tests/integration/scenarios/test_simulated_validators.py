@@ -24,8 +24,8 @@ from scenarios.simulation.injected_bugs import Plant
 from scenarios.simulation.trouble import Trouble
 from scenarios.simulation.world import World
 from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE, ReceiptNote, ReceiptState
-from tangleway.runtime.sessions.payment_collector import PaymentCollector
-from tangleway.runtime.sessions.receipts import LONGEST_PAUSE_S
+from tangleway.runtime.sessions.settlement.ledger_receipts import LONGEST_PAUSE_S
+from tangleway.runtime.sessions.settlement.payment_collector import PaymentCollector
 from tests.integration.scenarios.simulated_failures import failures
 from tests.integration.scenarios.town_without_till import town_without_till
 from tests.support.shares import slow_after

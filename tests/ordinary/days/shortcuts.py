@@ -11,9 +11,9 @@ from unittest.mock import patch
 
 from parking_agent.cameras import Cameras
 from tangleway.negotiation import Service
-from tangleway.runtime.sessions import sale
-from tangleway.runtime.sessions.meter_polling import Flow, poll_s, wait_until_due
-from tangleway.runtime.sessions.receipts import ReceiptFetcher
+from tangleway.runtime.sessions.seller import sale
+from tangleway.runtime.sessions.seller.meter_polling import Flow, poll_s, wait_until_due
+from tangleway.runtime.sessions.settlement.ledger_receipts import ReceiptFetcher
 from tests.cars.road import RoadLane
 from tests.harm_search.shortcuts import shortcuts
 from tests.visits.virtual_time import wait

@@ -14,7 +14,7 @@ from unittest.mock import patch
 from charger_agent.power.allocation import TRY_S
 from charger_agent.sale import outlet_watch, unsold_cables
 from tangleway.negotiation import ElementKind
-from tangleway.runtime.sessions.meter_polling import wait_until_due
+from tangleway.runtime.sessions.seller.meter_polling import wait_until_due
 from tests.harm_search.shortcuts import shortcuts
 from tests.visits.virtual_time import wait
 
@@ -36,20 +36,20 @@ RARER = {
     "charger_agent.sale.outlet_watch.WATCH_S": 2,
     "charger_agent.sale.unsold_cables.CABLE_CHECK_INTERVAL_S": 5,
     "charger_agent.sale.outlet_watch.NEWS_WAIT_S": 3_600,
-    "tangleway.runtime.sessions.meter_polling.POLL_MAX_S": 5,
-    "tangleway.runtime.sessions.pause_watch.PAUSED_LOOK_S": 120,
+    "tangleway.runtime.sessions.seller.meter_polling.POLL_MAX_S": 5,
+    "tangleway.runtime.sessions.seller.pause_watch.PAUSED_LOOK_S": 120,
     "charger_agent.power.planner.PLAN_EVERY_S": 900,
     "charger_agent.power.planner.IDLE_TRIAL_EVERY_S": 300,
     "charger_agent.power.planner.TRIAL_EVERY_S": 15,
     "vehicle_agent.real.gantry_watch.ADVERTS_INTERVAL_S": 3_600,
     "vehicle_agent.real.barrier_watch.RETRY_S": 3_600,
-    "tangleway.runtime.sessions.stalls.STALL_STEP_S": 300,
-    "tangleway.runtime.sessions.buyer_session.FOLLOW_S": 900,
+    "tangleway.runtime.sessions.seller.stalls.STALL_STEP_S": 300,
+    "tangleway.runtime.sessions.buyer.purchase.FOLLOW_S": 900,
     "tangleway.negotiation.buyer.SILENCE_US": (IDLE_S + 30) * 10**6,
     "tangleway.kiosk.sales.buying.SILENT_US": 2 * IDLE_S * 10**6,
     "tangleway.kiosk.sales.charges.SILENCE_CHECK_INTERVAL_S": 600,
     "tangleway.kiosk.sales.charges.PAUSE_CHECK_INTERVAL_S": 600,
-    "tangleway.runtime.sessions.buyer_session.SILENCE_CHECK_S": 600,
+    "tangleway.runtime.sessions.buyer.purchase.SILENCE_CHECK_S": 600,
     "tangleway.runtime.ledger.clock_offset.MEASURE_INTERVAL_S": 3_600,
     "tangleway.negotiation.seller.RARE_CHUNK_S": 900,
     "tangleway.kiosk.sales.stay_accounts.CLEAR_S": 86_400,
@@ -77,7 +77,9 @@ def cheap_night(garage):
 
     with ExitStack() as stack:
         stack.enter_context(shortcuts())
-        stack.enter_context(patch("tangleway.runtime.sessions.sale.wait_until_due", wait_for_meter))
+        stack.enter_context(
+            patch("tangleway.runtime.sessions.seller.sale.wait_until_due", wait_for_meter)
+        )
         for name, value in RARER.items():
             stack.enter_context(patch(name, value))
         garage.site.beside(_pace_outlet_checks(garage))

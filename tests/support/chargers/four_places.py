@@ -6,7 +6,7 @@ from tangleway.dashboard.model import advance
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
 from tangleway.runtime.accounts import SalesBook
-from tangleway.runtime.sessions.seller_status import SellerStatus
+from tangleway.runtime.sessions.seller.status import SellerStatus
 from tests.support.dashboard.received import at, model_of, news
 from tests.support.dialogues.memories import call_of, memory_of
 

@@ -17,7 +17,7 @@ from sqlalchemy import Connection
 
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import SqlJournal
-from tangleway.runtime.sessions import meter_polling
+from tangleway.runtime.sessions.seller import meter_polling
 from tests.support.town.shopper import Shopper, shopper
 from tests.support.town.shops import Shop, car_park, charger, open_shop
 from tests.support.town.town import Town

@@ -4,7 +4,7 @@ import asyncio
 
 from scenarios.simulation.clock import SimulatedClock
 from scenarios.simulation.loop import VirtualLoop
-from tangleway.runtime.sessions.meter_polling import Flow
+from tangleway.runtime.sessions.seller.meter_polling import Flow
 
 
 def test_drift_and_jumps_change_the_wall_clock_but_not_simulated_time() -> None:

@@ -9,7 +9,7 @@ from msgspec import UNSET
 
 from tangleway.negotiation import Bill, Chunk, GrantedPower, Reading, pack_bill, unpack_bill
 from tangleway.negotiation.packed_bill import packed_stay_s
-from tangleway.runtime.sessions.meter_polling import READING_DELAY_US, ReadingTimes
+from tangleway.runtime.sessions.seller.meter_polling import READING_DELAY_US, ReadingTimes
 
 BEGAN_US = 1_798_000_000_123_456
 

@@ -6,7 +6,7 @@ import pytest
 from charger_agent.policy import Pricing
 from tangleway.negotiation import DialogueState, SellerDialogue, State
 from tangleway.runtime import DebtKind
-from tangleway.runtime.sessions.customers import CustomerNote
+from tangleway.runtime.sessions.seller.customers import CustomerNote
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.old_journals import convert, plant
 from tests.support.town.shops import ENERGY_PRICE, Shop, charger, open_shop, tariff

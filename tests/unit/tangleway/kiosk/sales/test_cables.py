@@ -15,7 +15,7 @@ from tangleway.kiosk.sales.charges import OFFLINE_US
 from tangleway.kiosk.sales.refunds import CHECK_S
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.runtime import DebtKind, Refunds
-from tangleway.runtime.sessions.customers import CustomerNote
+from tangleway.runtime.sessions.seller.customers import CustomerNote
 from tests.support.kiosk import cables
 from tests.support.kiosk.cables import pay, plug, until_charging, with_cables
 from tests.support.kiosk.linked_cards import TAP, link, linked_ids

@@ -10,7 +10,7 @@ from tangleway.kiosk.errors import PaymentServiceUnavailableError
 from tangleway.kiosk.sales import refunds
 from tangleway.runtime import DebtEntry, DebtKind, Refunds
 from tangleway.runtime.debts import DEBT_NOTE
-from tangleway.runtime.sessions import buying
+from tangleway.runtime.sessions.buyer import purchase_manager
 from tests.support.kiosk.refunded_stays import parked_and_left, refund
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.old_journals import convert_all, plant
@@ -173,7 +173,7 @@ async def test_a_sites_refund_of_an_unearned_fee_reaches_the_card_once(
         async def find_nothing(*_: object, after: int) -> None:
             pass
 
-        monkeypatch.setattr(buying.BuyerSession, "_find_credit_note", find_nothing)
+        monkeypatch.setattr(purchase_manager.BuyerSession, "_find_credit_note", find_nothing)
     async with (
         town.playing(limit_s=4_000, step_s=0.25),
         open_shop(town, charger(pricing=pricing)),

@@ -11,7 +11,7 @@ import pytest
 from tangleway.negotiation import Service, State
 from tangleway.runtime import AgentSettings, BuyerSession, BuyerSessions, Runtime
 from tangleway.runtime.discovery.discovery import UNUSED_S
-from tangleway.runtime.sessions.buying import OFFERS_S, SELLERS_ASKED_MAX
+from tangleway.runtime.sessions.buyer.purchase_manager import OFFERS_S, SELLERS_ASKED_MAX
 from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper
 from tests.support.town.shops import Shop, car_park, charger, open_shop, tariff
 from tests.support.town.town import LEDGER, Town, key_of

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 from ledger_core import Currency, InputError, RefusedError, UnavailableError
 from tangleway.accounting.refund_reasons import was_refused
 from tangleway.runtime import DebtEntry, DebtKind, LedgerUnavailableError
-from tangleway.runtime.sessions.receipt_refunds import LEDGER_TIMEOUT_S, refund_receipt
-from tangleway.runtime.sessions.refunds import ATTEMPT_EVERY_S
+from tangleway.runtime.sessions.settlement.receipt_refunds import LEDGER_TIMEOUT_S, refund_receipt
+from tangleway.runtime.sessions.settlement.refunds import ATTEMPT_EVERY_S
 from tests.support.town.ended_sales import MILL, paid_tolls, refunds_of, short_charge
 from tests.support.town.shops import gate
 from tests.support.town.town import GRANT, Town

@@ -13,7 +13,7 @@ from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
 from tangleway.runtime.discovery import public_id
 from tangleway.runtime.errors import PaymentRefusedError
 from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE, ReceiptNote, ReceiptState
-from tangleway.runtime.sessions.refunds import (
+from tangleway.runtime.sessions.settlement.refunds import (
     ATTEMPT_EVERY_S,
     Refund,
     check_refund_final,

@@ -17,8 +17,8 @@ from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.discovery import public_id
 from tangleway.runtime.errors import PaymentRefusedError
 from tangleway.runtime.ledger.wallet import ACCOUNT_NOTE
-from tangleway.runtime.sessions import credit_notes
-from tangleway.runtime.sessions.refunds import NUMBER_EVERY_S, Refunds
+from tangleway.runtime.sessions.settlement import credit_notes
+from tangleway.runtime.sessions.settlement.refunds import NUMBER_EVERY_S, Refunds
 from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.shopper import PARK, shopper
 from tests.support.town.shops import car_park, open_shop

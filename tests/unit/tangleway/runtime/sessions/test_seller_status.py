@@ -14,7 +14,7 @@ from tangleway.alerts.faults import Faults
 from tangleway.basics.recent_warnings import RecentWarnings
 from tangleway.runtime import MemoryJournal, SystemClock, end_tasks
 from tangleway.runtime.accounts import SalesBook
-from tangleway.runtime.sessions.seller_status import SellerStatus
+from tangleway.runtime.sessions.seller.status import SellerStatus
 from tests.support.patience import PATIENCE_S
 
 

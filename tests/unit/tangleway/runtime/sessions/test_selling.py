@@ -38,18 +38,19 @@ from tangleway.runtime import (
 )
 from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.runtime.errors import JournalDamagedError
-from tangleway.runtime.sessions import crowds, offers, place_reservation
-from tangleway.runtime.sessions.crowds import BUYER_DIALOGUES_MAX
-from tangleway.runtime.sessions.customers import BLOCKED_NOTE, Blocklist
-from tangleway.runtime.sessions.meter_polling import (
+from tangleway.runtime.sessions import offers
+from tangleway.runtime.sessions.seller import admission, place_reservation
+from tangleway.runtime.sessions.seller.admission import BUYER_DIALOGUES_MAX
+from tangleway.runtime.sessions.seller.customers import BLOCKED_NOTE, Blocklist
+from tangleway.runtime.sessions.seller.meter_polling import (
     POLL_MAX_S,
     POLL_MIN_S,
     READINGS_PER_SLICE,
     Flow,
     poll_s,
 )
-from tangleway.runtime.sessions.sale import READ_FAILURES_MAX
-from tangleway.runtime.sessions.sale_messages import ARRIVALS_MAX, PEERS_MAX, Arrivals, Peers
+from tangleway.runtime.sessions.seller.sale import READ_FAILURES_MAX
+from tangleway.runtime.sessions.seller.sale_messages import ARRIVALS_MAX, PEERS_MAX, Arrivals, Peers
 from tangleway.runtime.settings import ClockSettings
 from tests.support.dialogues.memories import memory_of
 from tests.support.town.shopper import CHARGE, Shopper, shopper
@@ -202,7 +203,7 @@ async def test_flood_of_unpaid_toll_agreements_does_not_block_the_gate(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Agreements cost nothing before the car arrives."""
-    monkeypatch.setattr(crowds, "DIALOGUES_MAX", room := 10)
+    monkeypatch.setattr(admission, "DIALOGUES_MAX", room := 10)
     crossing = Cfp(service=Service.TOLL, needs=Needs(vehicle_class="car"))
 
     async with town.playing(), open_shop(town, gate()) as shop, shopper(town) as anna:
@@ -475,7 +476,7 @@ async def test_blocklist_keeps_the_first_debt_if_a_buyer_is_added_twice() -> Non
 async def test_full_blocklist_ignores_further_keys_without_error(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("tangleway.runtime.sessions.customers.BLOCKED_MAX", 1)
+    monkeypatch.setattr("tangleway.runtime.sessions.seller.customers.BLOCKED_MAX", 1)
     known = Blocklist(MemoryJournal())
     await known.add(MALLORY, dialogue=DIALOGUE, amount=1)
     await known.add(ANNA, dialogue=DIALOGUE, amount=1)

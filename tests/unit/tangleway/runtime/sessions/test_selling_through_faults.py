@@ -15,7 +15,7 @@ from parking_agent.settings import OfflineSettings
 from tangleway.negotiation import DialogueState, Needs, Reading, SellerDialogue, Service, State
 from tangleway.runtime import DeliveryOverError, DriverError, JournalDamagedError, MemoryJournal
 from tangleway.runtime.clock import pass_turns
-from tangleway.runtime.sessions.interruptions import INTERRUPTIONS_MAX
+from tangleway.runtime.sessions.seller.interruptions import INTERRUPTIONS_MAX
 from tests.support.shares import one_in
 from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper
 from tests.support.town.shops import Shop, car_park, charger, gate, open_shop

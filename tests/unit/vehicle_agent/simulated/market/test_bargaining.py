@@ -13,7 +13,7 @@ from charger_agent import ChargerSettings
 from charger_agent.policy import Pricing
 from tangleway.negotiation import Needs, Refusal, Service, State
 from tangleway.runtime import BuyerSessions
-from tangleway.runtime.sessions.buying import OFFERS_S
+from tangleway.runtime.sessions.buyer.purchase_manager import OFFERS_S
 from tests.support.town.cars import FAR, MILL, SQUARE, car
 from tests.support.town.shops import (
     ENERGY_PRICE,

@@ -16,7 +16,7 @@ from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.journal.journal import Journal
 from tangleway.runtime.places.places import ReservationBook
 from tangleway.runtime.sessions.offers import is_inside
-from tangleway.runtime.sessions.sale import SellerSession
+from tangleway.runtime.sessions.seller.sale import SellerSession
 
 CROWD = 32
 """More frames than this never wait in ordinary use."""

@@ -37,9 +37,9 @@ from tangleway.runtime.errors import DriverRefusedError
 from tangleway.runtime.places.places import Deadlines, terms_for
 from tangleway.runtime.runtime import Runtime
 from tangleway.runtime.seller_changes import SellerChange
-from tangleway.runtime.sessions.base_seller import BaseSeller
-from tangleway.runtime.sessions.device_calls import DEVICE_S
-from tangleway.runtime.sessions.selling import sell
+from tangleway.runtime.sessions.seller.device_calls import DEVICE_S
+from tangleway.runtime.sessions.seller.interface import BaseSeller
+from tangleway.runtime.sessions.seller.main_loop import sell
 
 KEPT_S = 900.0
 """How late a buyer may arrive and still get the agreed price. [simulated s]"""

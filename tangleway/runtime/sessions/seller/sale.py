@@ -73,29 +73,29 @@ from tangleway.runtime.places.places import (
     ReservationBook,
 )
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.base_seller import BaseSeller, DeliveryState
-from tangleway.runtime.sessions.customers import Blocklist, CustomerAccounts
-from tangleway.runtime.sessions.device_calls import DEVICE_ERRORS, DeviceCallQueue
-from tangleway.runtime.sessions.meter_polling import (
+from tangleway.runtime.sessions.seller.customers import Blocklist, CustomerAccounts
+from tangleway.runtime.sessions.seller.device_calls import DEVICE_ERRORS, DeviceCallQueue
+from tangleway.runtime.sessions.seller.interface import BaseSeller, DeliveryState
+from tangleway.runtime.sessions.seller.meter_polling import (
     Flow,
     ReadingTimes,
     is_reading,
     poll_s,
     wait_until_due,
 )
-from tangleway.runtime.sessions.offline_exit import OfflineExit
-from tangleway.runtime.sessions.pause_watch import DeliveryActions, PauseWatch
-from tangleway.runtime.sessions.payment_collector import (
+from tangleway.runtime.sessions.seller.offline_exit import OfflineExit
+from tangleway.runtime.sessions.seller.pause_watch import DeliveryActions, PauseWatch
+from tangleway.runtime.sessions.seller.place_reservation import PlaceReservation
+from tangleway.runtime.sessions.seller.restored_sales import RestoredSale
+from tangleway.runtime.sessions.seller.sale_messages import Arrivals, LastWord, Peers
+from tangleway.runtime.sessions.seller.toll_booth import TollBooth
+from tangleway.runtime.sessions.session import Session, Step
+from tangleway.runtime.sessions.settlement.payment_collector import (
     IssueReceipt,
     PaymentCollector,
     stop_if_delivering,
 )
-from tangleway.runtime.sessions.place_reservation import PlaceReservation
-from tangleway.runtime.sessions.refunds import refund_notes
-from tangleway.runtime.sessions.restored_sales import RestoredSale
-from tangleway.runtime.sessions.sale_messages import Arrivals, LastWord, Peers
-from tangleway.runtime.sessions.session import Session, Step
-from tangleway.runtime.sessions.tolls import TollBooth
+from tangleway.runtime.sessions.settlement.refunds import refund_notes
 from tangleway.runtime.tasks import run_until_error, run_until_first_done
 
 CLOSES = Explanation("the seller closes", Cause.CLOSED)

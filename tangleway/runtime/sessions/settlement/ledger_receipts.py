@@ -57,9 +57,9 @@ from tangleway.runtime.journal.shrinking import shrink_session
 from tangleway.runtime.ledger import ReceiptFolder
 from tangleway.runtime.ledger.proofs import MemoryReceipts
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.payment_recovery import LostPayments
-from tangleway.runtime.sessions.refunds import check_refund_final
 from tangleway.runtime.sessions.session import runtime_on
+from tangleway.runtime.sessions.settlement.payment_recovery import LostPayments
+from tangleway.runtime.sessions.settlement.refunds import check_refund_final
 
 FIRST_LOOK_S = 0.2
 """How long after a session its receipt is first requested: the log has signed a checkpoint by then.

@@ -12,7 +12,7 @@ from ledger_core.units import MS_PER_S, S_PER_DAY, S_PER_HOUR, US_PER_S
 from tangleway.negotiation import Cfp, DialogueState, Forecast, Refusal, Service, Terms
 from tangleway.runtime.clock import Clock, monotonic_s
 from tangleway.runtime.places.places import PlaceState, ServicePlace
-from tangleway.runtime.sessions.base_seller import BaseSeller, ExpectedCar
+from tangleway.runtime.sessions.seller.interface import BaseSeller, ExpectedCar
 from tangleway.runtime.sessions.waiting_list import FULL, WaitingList
 
 DECIDES_S = 1.0

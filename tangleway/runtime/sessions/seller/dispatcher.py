@@ -39,22 +39,22 @@ from tangleway.runtime.places.places import (
     ReservationBook,
 )
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.account_receipts import AccountReceipts
-from tangleway.runtime.sessions.base_seller import BaseSeller
-from tangleway.runtime.sessions.crowds import Admission, WaitingFrames
-from tangleway.runtime.sessions.customers import Blocklist, CustomerAccounts
-from tangleway.runtime.sessions.interruptions import continue_after_error
 from tangleway.runtime.sessions.offers import OfferDesk, PendingOffer
-from tangleway.runtime.sessions.receipts import ReceiptFetcher
-from tangleway.runtime.sessions.refunds import keep_paying_refunds, pay_saved_refund
-from tangleway.runtime.sessions.sale import SellerSession
-from tangleway.runtime.sessions.sale_messages import LastWord
+from tangleway.runtime.sessions.seller.admission import Admission, WaitingFrames
+from tangleway.runtime.sessions.seller.customers import Blocklist, CustomerAccounts
+from tangleway.runtime.sessions.seller.interface import BaseSeller
+from tangleway.runtime.sessions.seller.interruptions import continue_after_error
+from tangleway.runtime.sessions.seller.sale import SellerSession
+from tangleway.runtime.sessions.seller.sale_messages import LastWord
 from tangleway.runtime.sessions.session import (
     runtime_on,
     unwrapped_task_group,
 )
-from tangleway.runtime.sessions.stray_holds import StrayHolds
-from tangleway.runtime.sessions.unused_holds import UnusedHolds
+from tangleway.runtime.sessions.settlement.account_receipts import AccountReceipts
+from tangleway.runtime.sessions.settlement.ledger_receipts import ReceiptFetcher
+from tangleway.runtime.sessions.settlement.refunds import keep_paying_refunds, pay_saved_refund
+from tangleway.runtime.sessions.settlement.stray_holds import StrayHolds
+from tangleway.runtime.sessions.settlement.unused_holds import UnusedHolds
 from tangleway.runtime.tasks import JOURNAL_ERRORS, keep_running
 
 ENDED_KEPT_MAX = 500

@@ -6,7 +6,7 @@ from functools import partial
 from tangleway.negotiation import DialogueState
 from tangleway.runtime.journal.session_summary import SessionSummary
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.sale import SellerSession
+from tangleway.runtime.sessions.seller.sale import SellerSession
 from tangleway.runtime.tasks import run_until_error
 
 INTERRUPTIONS_MAX = 5

@@ -11,7 +11,7 @@ from tangleway.runtime.debts import DebtKind
 from tangleway.runtime.errors import LedgerUnavailableError
 from tangleway.runtime.journal.journal import Entry
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.refunds import Refunds
+from tangleway.runtime.sessions.settlement.refunds import Refunds
 
 LEDGER_TIMEOUT_S = 10.0
 """How long staff wait for the ledger; after that, the refund is paid in the background. [s]"""

@@ -87,7 +87,7 @@ from tangleway.runtime.ledger import (
 from tangleway.runtime.links import Connection
 from tangleway.runtime.places.places import submitted_within_s
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.permits import permit_for
+from tangleway.runtime.sessions.buyer.permits import permit_for
 from tangleway.runtime.sessions.session import Session, Step, unwrapped_task_group
 from tangleway.runtime.sessions.waiting_list import FULL, QueuePlaces
 

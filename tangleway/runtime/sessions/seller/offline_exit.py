@@ -13,12 +13,16 @@ from tangleway.negotiation import (
     Voucher,
 )
 from tangleway.runtime.clock import Clock
-from tangleway.runtime.sessions.base_seller import BaseSeller
-from tangleway.runtime.sessions.device_calls import DEVICE_ERRORS, DeviceCallQueue, call_or_default
-from tangleway.runtime.sessions.payment_collector import (
+from tangleway.runtime.sessions.seller.device_calls import (
+    DEVICE_ERRORS,
+    DeviceCallQueue,
+    call_or_default,
+)
+from tangleway.runtime.sessions.seller.interface import BaseSeller
+from tangleway.runtime.sessions.session import Session
+from tangleway.runtime.sessions.settlement.payment_collector import (
     PaymentCollector,
 )
-from tangleway.runtime.sessions.session import Session
 
 LET_GO_AFTER_S = 1.0
 """How long a customer that has signed its payment must wait for the ledger's answer before it may

@@ -35,11 +35,15 @@ from tangleway.runtime.ledger import (
     find_payment,
 )
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.base_seller import BaseSeller
-from tangleway.runtime.sessions.device_calls import DEVICE_ERRORS, DeviceCallQueue, call_or_default
-from tangleway.runtime.sessions.payment_collector import IssueReceipt
-from tangleway.runtime.sessions.refunds import Refund, pay_refund
+from tangleway.runtime.sessions.seller.device_calls import (
+    DEVICE_ERRORS,
+    DeviceCallQueue,
+    call_or_default,
+)
+from tangleway.runtime.sessions.seller.interface import BaseSeller
 from tangleway.runtime.sessions.session import Session
+from tangleway.runtime.sessions.settlement.payment_collector import IssueReceipt
+from tangleway.runtime.sessions.settlement.refunds import Refund, pay_refund
 
 MAY_CHANGE = frozenset(
     {

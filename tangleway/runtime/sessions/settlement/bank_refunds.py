@@ -20,8 +20,8 @@ from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime.accounts import KIOSK_REFUNDS_US, ReceiptBook, SaleDocument
 from tangleway.runtime.clock import SystemClock
 from tangleway.runtime.links.operator_socket import ask_agent_async
-from tangleway.runtime.sessions.receipt_refunds import amount_to_refund, refund_receipt
-from tangleway.runtime.sessions.refunds import Refunds
+from tangleway.runtime.sessions.settlement.receipt_refunds import amount_to_refund, refund_receipt
+from tangleway.runtime.sessions.settlement.refunds import Refunds
 
 KIOSK_TIMEOUT_S = 25.0
 """How long the kiosk may take, which asks its provider: less than any command waits. [real s]"""

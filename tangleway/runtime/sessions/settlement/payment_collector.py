@@ -37,11 +37,11 @@ from tangleway.runtime.journal.note_kinds import NoteKind
 from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.ledger import KnownParents, LedgerChecks, SubmissionOutcome, TransactionLike
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.customers import Blocklist
-from tangleway.runtime.sessions.payment_recovery import OTHERS_S
+from tangleway.runtime.sessions.seller.customers import Blocklist
 from tangleway.runtime.sessions.session import (
     Session,
 )
+from tangleway.runtime.sessions.settlement.payment_recovery import OTHERS_S
 
 CLOSED_BY_BUYER = "the buyer has closed the hold itself"
 

@@ -25,8 +25,8 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime.journal.note_kinds import NoteName
 from tangleway.runtime.places.places import ServicePlace
-from tangleway.runtime.sessions.meter_polling import MeterPace
-from tangleway.runtime.sessions.sale_history import SaleHistory
+from tangleway.runtime.sessions.seller.meter_polling import MeterPace
+from tangleway.runtime.sessions.seller.sale_history import SaleHistory
 
 
 class ExpectedCar(NamedTuple):

@@ -49,8 +49,8 @@ from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.journal.receipt_notes import RECEIPT_NOTE, ReceiptState
 from tangleway.runtime.ledger import ask_together
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions import credit_notes
 from tangleway.runtime.sessions.session import runtime_on
+from tangleway.runtime.sessions.settlement import credit_notes
 from tangleway.runtime.tasks import end_tasks
 from tangleway.wallet import encode_address
 

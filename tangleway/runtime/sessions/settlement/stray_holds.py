@@ -19,7 +19,7 @@ from tangleway.negotiation import DialogueState, is_hold_of
 from tangleway.runtime.clock import monotonic_s
 from tangleway.runtime.ledger import Found, ReconnectingLedger, latest_first, open_holds
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.payment_recovery import OTHERS_S
+from tangleway.runtime.sessions.settlement.payment_recovery import OTHERS_S
 
 SEARCH_INTERVAL_S = 60.0
 """[real s]"""

@@ -43,7 +43,7 @@ from tangleway.runtime.runner_link import (
     site_socket,
 )
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.base_seller import BaseSeller
+from tangleway.runtime.sessions.seller.interface import BaseSeller
 from tangleway.runtime.traces.alerts import ALERTS, AlertTracer
 
 if TYPE_CHECKING:

@@ -30,7 +30,7 @@ from tangleway.runtime.accounts import (
 )
 from tangleway.runtime.journal.reader import JournalReader
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.base_seller import BaseSeller
+from tangleway.runtime.sessions.seller.interface import BaseSeller
 from tangleway.runtime.settings import BookSettings
 from tangleway.settings import load
 

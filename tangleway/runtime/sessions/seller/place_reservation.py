@@ -33,12 +33,16 @@ from tangleway.runtime.places.places import (
     UnfundedBuyer,
 )
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.base_seller import BaseSeller
-from tangleway.runtime.sessions.device_calls import DEVICE_ERRORS, DeviceCallQueue, call_or_default
 from tangleway.runtime.sessions.offers import is_inside
-from tangleway.runtime.sessions.offline_exit import OfflineExit
-from tangleway.runtime.sessions.payment_collector import PaymentCollector
+from tangleway.runtime.sessions.seller.device_calls import (
+    DEVICE_ERRORS,
+    DeviceCallQueue,
+    call_or_default,
+)
+from tangleway.runtime.sessions.seller.interface import BaseSeller
+from tangleway.runtime.sessions.seller.offline_exit import OfflineExit
 from tangleway.runtime.sessions.session import Session
+from tangleway.runtime.sessions.settlement.payment_collector import PaymentCollector
 
 ALLOWANCE_CHECK_S = 5.0
 """Interval for checking whether a claimed place may be reserved now. [real s]"""

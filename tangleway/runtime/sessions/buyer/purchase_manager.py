@@ -47,10 +47,10 @@ from tangleway.runtime.ledger import (
     is_private,
 )
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.buyer_session import BuyerSession
-from tangleway.runtime.sessions.permits import permit_for
-from tangleway.runtime.sessions.receipts import ReceiptFetcher
+from tangleway.runtime.sessions.buyer.permits import permit_for
+from tangleway.runtime.sessions.buyer.purchase import BuyerSession
 from tangleway.runtime.sessions.session import Step, unwrapped_task_group
+from tangleway.runtime.sessions.settlement.ledger_receipts import ReceiptFetcher
 from tangleway.runtime.sessions.waiting_list import QueuePlaces
 from tangleway.runtime.tasks import JOURNAL_ERRORS
 

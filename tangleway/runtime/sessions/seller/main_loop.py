@@ -20,10 +20,10 @@ from tangleway.runtime.endpoint_exposure import advertised_endpoint, publishes_t
 from tangleway.runtime.last_port import listen_as_before
 from tangleway.runtime.own_checks import OwnChecks
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.base_seller import BaseSeller
-from tangleway.runtime.sessions.seller_sessions import SellerSessions, keep_job
-from tangleway.runtime.sessions.seller_sockets import SellerSockets, needs_seller_sockets
-from tangleway.runtime.sessions.seller_status import SellerStatus
+from tangleway.runtime.sessions.seller.dispatcher import SellerSessions, keep_job
+from tangleway.runtime.sessions.seller.interface import BaseSeller
+from tangleway.runtime.sessions.seller.listening import SellerSockets, needs_seller_sockets
+from tangleway.runtime.sessions.seller.status import SellerStatus
 from tangleway.runtime.sessions.session import SILENCE_FACTOR
 from tangleway.runtime.settings import AgentSettings
 

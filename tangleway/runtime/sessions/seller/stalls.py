@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 
 from tangleway.negotiation import Phase, SellerDialogue
 from tangleway.runtime.clock import Clock
-from tangleway.runtime.sessions.base_seller import BaseSeller
+from tangleway.runtime.sessions.seller.interface import BaseSeller
 
 STALL_FREE_S = 600
 """How long buyers may stall the charges of one car in all, before that counts as blocking: garages

@@ -21,11 +21,11 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.errors import DeliveryOverError, DeviceFailedError, DriverSilentError
-from tangleway.runtime.sessions.base_seller import BaseSeller
-from tangleway.runtime.sessions.meter_polling import Flow
-from tangleway.runtime.sessions.payment_collector import PaymentCollector
+from tangleway.runtime.sessions.seller.interface import BaseSeller
+from tangleway.runtime.sessions.seller.meter_polling import Flow
+from tangleway.runtime.sessions.seller.stalls import watch_stall
 from tangleway.runtime.sessions.session import Session
-from tangleway.runtime.sessions.stalls import watch_stall
+from tangleway.runtime.sessions.settlement.payment_collector import PaymentCollector
 
 PAUSED_LOOK_S = 5.0
 """How often the device of a paused delivery is read, to notice that its car has left or that it

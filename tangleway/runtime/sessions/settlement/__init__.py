@@ -1,0 +1,1 @@
+"""What follows a delivery: collecting its money, receipts, refunds, and releasing holds."""
