@@ -109,7 +109,11 @@ class Day:
             # A restart ends a parking sale at its last bill, and the way out pays the rest.
             is_cut = sale.get("is_ended_by_restart") or (self.outages and "stay" in sale)
             at_least = 0 if is_cut else self.at_least.get(number, 0)
-            assert paid >= at_least, f"a running cost was above {paid} cents"
+            # A second phone's scan makes a gap doubtful, and the site then gives the rest away.
+            waived = (sale.get("gap") or {}).get("waived", 0)
+            assert (sale["paid"] + waived) // CENT >= at_least, (
+                f"a running cost was above {paid} cents"
+            )
             if sale.get("left_us") or sale.get("exit_paid_us"):
                 self.promise(number, self.leaving.get(number, paid))
             assert paid <= self.at_most.get(number, paid), f"{paid} cents are more than promised"
@@ -580,7 +584,9 @@ def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Telemetry, "publish", lambda *_, **__: None)
 
 
-@pytest.mark.seeds(*slow_after(3, (0, 1, 882_062, 16, 18, 882_012, 882_017, 882_025, 882_092)))
+@pytest.mark.seeds(
+    *slow_after(3, (0, 882_197, 882_062, 1, 16, 18, 882_012, 882_017, 882_025, 882_092))
+)
 def test_no_page_is_false_and_each_has_a_way_on(seed: int, tmp_path: Path, record_property) -> None:
     day = play(tmp_path, seed)
     record_property("outcome", "right")
