@@ -6,7 +6,6 @@ EXCEPTIONS = {
     "They assert what only a long run shows": (
         "test_ten_days_of_parking_are_bought_as_two_bookings_at_the_normal_hourly_price",
         "test_car_at_a_fast_charger_gets_power_again_after_idling_beyond_the_agreed_time",
-        "test_restart_at_a_busy_site_costs_only_the_idle_fee_of_a_car_that_was_full_before",
         "test_year_of_sales_takes_under_10_kb_each_and_startup_reads_few_rows",
         "test_standby_takes_over_from_a_killed_node_within_five_seconds",
         "test_payments_become_final_during_a_flood",

@@ -15,7 +15,7 @@ from tangleway.runtime.errors import PeerUnreachableError
 ANSWER_TIMEOUT_S = 30.0
 """How long a runner may take to check a change: about a second with a large map. [s]"""
 
-SIMULATE = "use tangleway simulate --watch"
+SIMULATE = "use tangleway simulate --watch SCENARIO"
 
 TIME_REFUSALS = {
     Ability.PAUSE: f"real processes cannot pause, so only the screen stands still: {SIMULATE}",

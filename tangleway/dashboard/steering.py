@@ -82,7 +82,7 @@ LIVE_DATA = Unsteered(
         ),
         **dict.fromkeys(
             (Ability.CHANGE, Ability.SAVE),
-            "this dashboard only watches: to change a town, use tangleway simulate --watch",
+            "this dashboard only watches: to steer, use tangleway simulate --watch SCENARIO",
         ),
     }
 )
@@ -90,6 +90,6 @@ LIVE_DATA = Unsteered(
 RECORDED = Unsteered(
     dict.fromkeys(
         (Ability.CHANGE, Ability.SAVE),
-        "a recording cannot be changed: play its scenario with tangleway simulate --watch",
+        "a recording cannot be changed: play its scenario with tangleway simulate --watch SCENARIO",
     )
 )

@@ -7,6 +7,7 @@ import pytest
 from charger_agent.staff.wording import event_words, why_text
 from tangleway.accounting.sales_files import SalesFiles
 from tangleway.accounting.sales_list import SalesList
+from tests.ordinary.sites.gifts import CAP, given_wh, leave, listed, spent, worth
 from tests.ordinary.sites.judge import findings, outcome
 from tests.ordinary.sites.one_driver import BADGE, play
 from tests.ordinary.sites.page_judge import MARK, WAIVER, waived_sales
@@ -17,29 +18,6 @@ from tests.support.shares import slow_after
 from tests.visits.virtual_time import wait
 
 pytestmark = pytest.mark.heavy
-
-CAP = "charger_agent.sale.waivers.WAIVED_WH_MAX"
-
-
-async def listed(at, kind):
-    return [each for each in (await at.staff_view()).events if each.kind == kind]
-
-
-async def given_wh(at):
-    return sum(each.energy_wh for each in await listed(at, "unsold") if each.receipt)
-
-
-async def leave(at):
-    at.bay.unplug()
-    await wait(60)
-
-
-async def spent(at):
-    return await at._spent(next(iter(at._people)))
-
-
-def worth(energy_wh):
-    return pytest.approx(energy_wh * PRICE / 1_000, abs=0.02)
 
 
 def swap(driver, kind, *, for_s=100, scans=True, **flaws):

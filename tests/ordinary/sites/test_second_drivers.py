@@ -2,12 +2,12 @@
 
 import pytest
 
+from tests.ordinary.sites.gifts import CAP, given_wh, leave, worth
 from tests.ordinary.sites.judge import findings
 from tests.ordinary.sites.one_driver import BADGE, play
 from tests.ordinary.sites.page_judge import WAIVER
 from tests.ordinary.sites.plan import PRICE, Device, Plan, Stay, Trouble
 from tests.ordinary.sites.scripted import FULL_W, played_rightly, site
-from tests.ordinary.sites.test_doubtful_gaps import CAP, given_wh, leave, worth
 from tests.support.shares import slow_after
 from tests.visits.virtual_time import wait
 
