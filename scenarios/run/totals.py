@@ -98,14 +98,14 @@ class RunTally:
         paid = Counter[str]()
         earned = Counter[str]()
         purchases = 0
-        for sale in self._sales.values():
-            for payer, payee, amount in (
-                (sale.buyer, sale.seller, sale.paid),
-                (sale.seller, sale.buyer, sale.earned),
-            ):
-                purchases += amount > 0
-                paid[payer] += currency_in_use().round(amount)
-                earned[payee] += currency_in_use().round(amount)
+        currency = currency_in_use()
+        for buyer, seller, bought, sold in self._sales.values():
+            for payer, payee, amount in ((buyer, seller, bought), (seller, buyer, sold)):
+                if amount:
+                    purchases += amount > 0
+                    rounded = currency.round(amount)
+                    paid[payer] += rounded
+                    earned[payee] += rounded
 
         agents = {it.name: (paid[it.name], earned[it.name]) for it in self._cast.agents}
         return RunTotals(at_us=now_us, purchases=purchases, amount=earned.total(), agents=agents)

@@ -23,6 +23,8 @@ NUMBER_MAX = 10**17
 """Largest accepted distance [m], amount [base units] or time [µs]. This time is in the year 5138,
 which Python's dates can still represent."""
 
+_NUMBERS = (int, float)
+
 
 def plain(value: object, length_max: int = LINE_LENGTH_MAX) -> str:
     """Return a text without control characters, shortened if it is too long.
@@ -40,13 +42,12 @@ def plain(value: object, length_max: int = LINE_LENGTH_MAX) -> str:
 
 def possible(value: Any) -> Any:  # noqa: ANN401 (whatever JSON has)
     """Return a received JSON value, in which numbers out of range are replaced by 0."""
-    match value:
-        case int() | float():
-            return value if -NUMBER_MAX <= value <= NUMBER_MAX else 0
-        case list():
-            return [possible(item) for item in value]
-        case dict():
-            return {key: possible(item) for key, item in value.items()}
+    if isinstance(value, _NUMBERS):
+        return value if -NUMBER_MAX <= value <= NUMBER_MAX else 0
+    if isinstance(value, dict):
+        return {key: it if isinstance(it, str) else possible(it) for key, it in value.items()}
+    if isinstance(value, list):
+        return [possible(item) for item in value]
     return value
 
 

@@ -31,7 +31,8 @@ class Series(msgspec.Struct):
             if back <= len(self.values):
                 self.values[-back] = value
             return
-        self.values.extend([None] * (second - self.end_s))
+        if second > self.end_s:
+            self.values.extend([None] * (second - self.end_s))
         self.values.append(value)
         del self.values[: -self.kept_s]
         self.end_s = second + 1
