@@ -315,6 +315,11 @@ class DashboardApp(SteeringApp):
         self.pane.take_focus()
 
     @property
+    def is_busy(self) -> bool:
+        """Whether a simulation in this process needs all the time that drawing can spare."""
+        return False
+
+    @property
     def is_about_one_site(self) -> bool:
         """Whether the dashboard was opened for a single site."""
         return self._only_site is not None or self._has_only_gates

@@ -6,6 +6,7 @@ starts the town again.
 """
 
 import math
+import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple, Protocol
@@ -34,8 +35,11 @@ STEP_S = 60.0
 IDLE_S = 0.04
 """How long the viewer sleeps if the town has nothing to catch up on. [real s]"""
 
-SLICE_S = 0.016
+SLICE_S = 0.012
 """How long the town computes before the screen gets its turn. [real s]"""
+
+TURN_S = 0.001
+"""The screen's turn between two slices. If it uses half of that, it gets another. [real s]"""
 
 KEY_S = 0.15
 """The longest that a busy town rests after a key, so that the answer is painted first. [real s]"""
@@ -333,10 +337,20 @@ class TownViewer:
                 before_s = now_s
                 if not self.is_held and now_s >= self._rests_until_s:
                     self._play_slice(until_s=now_s + SLICE_S)
-                is_busy = self.is_behind and not self.is_held
-                await self._clock.sleep(SLICE_S / 16 if is_busy else IDLE_S)
+                if self.is_behind and not self.is_held:
+                    await self._until_screen_is_idle()
+                else:
+                    await self._clock.sleep(IDLE_S)
         finally:
             self._leave_past()
+
+    async def _until_screen_is_idle(self) -> None:
+        """Let the screen finish its work. A key passes many tasks, and must not wait at each."""
+        until_s = time.thread_time() + KEY_S
+        while (before_s := time.thread_time()) < until_s:
+            await self._clock.sleep(TURN_S)
+            if time.thread_time() - before_s < TURN_S / 2:
+                return
 
     @property
     def _now_s(self) -> float:

@@ -25,6 +25,9 @@ BUSY_UPDATE_S = 0.75
 """While the town computes all the time, the screen is updated only after so much processor time,
 so that drawing slows it down little. [s]"""
 
+NEW_OBJECTS_MAX = 5_000
+"""The garbage collector runs after so many new objects, which takes a few milliseconds."""
+
 NEVER = 2**30
 """A threshold that the garbage collector does not reach."""
 
@@ -62,6 +65,11 @@ class TownApp(DashboardApp):
         """True, because the town is recorded."""
         return True
 
+    @property
+    def is_busy(self) -> bool:
+        """Whether the town computes all the time."""
+        return self._town_viewer.is_behind and not self._town_viewer.is_held
+
     async def on_event(self, event: Event) -> None:
         """Answer the user before the town computes again."""
         if isinstance(event, Key | MouseDown):
@@ -75,8 +83,7 @@ class TownApp(DashboardApp):
     def update_content(self) -> None:
         """Update the visible parts, less often while the town is busy."""
         now_s = time.process_time()
-        is_busy = self._town_viewer.is_behind and not self._town_viewer.is_held
-        if not is_busy or now_s - self._updated_s >= BUSY_UPDATE_S:
+        if not self.is_busy or now_s - self._updated_s >= BUSY_UPDATE_S:
             self._updated_s = now_s
             super().update_content()
 
@@ -108,9 +115,12 @@ def show_town(viewer: TownViewer, *, ascii: bool, theme: str) -> None:  # noqa: 
 
 @contextmanager
 def no_full_collections() -> Iterator[None]:
-    """Keep the garbage collector from walking a whole town, for which a key would wait a second."""
+    """Keep the garbage collector from walking a whole town, for which a key would wait a second.
+
+    It also empties its middle generation at every other run, so that this stays small.
+    """
     young, middle, old = gc.get_threshold()
-    gc.set_threshold(young, middle, NEVER)
+    gc.set_threshold(NEW_OBJECTS_MAX, 0, NEVER)
     try:
         yield
     finally:
