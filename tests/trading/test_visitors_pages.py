@@ -109,11 +109,10 @@ class Day:
             # A restart ends a parking sale at its last bill, and the way out pays the rest.
             is_cut = sale.get("is_ended_by_restart") or (self.outages and "stay" in sale)
             at_least = 0 if is_cut else self.at_least.get(number, 0)
-            # A second phone's scan makes a gap doubtful, and the site then gives the rest away.
-            waived = (sale.get("gap") or {}).get("waived", 0)
-            assert (sale["paid"] + waived) // CENT >= at_least, (
-                f"a running cost was above {paid} cents"
-            )
+            if sale.get("gap") and sale["evidence"].get("tried_us"):
+                # A second phone's scan has made the gap doubtful: the site gives the rest away.
+                at_least = min(at_least, sale["gap"]["cost"] // CENT)
+            assert paid >= at_least, f"a running cost was above {paid} cents"
             if sale.get("left_us") or sale.get("exit_paid_us"):
                 self.promise(number, self.leaving.get(number, paid))
             assert paid <= self.at_most.get(number, paid), f"{paid} cents are more than promised"
