@@ -294,12 +294,12 @@ async def test_entry_without_gps_opens_by_plate_or_the_owner_is_notified_why_not
 @pytest.mark.parametrize("is_released", [False, True])
 @pytest.mark.parametrize("wrong", [{"speed_kmh": 9}, {"heading": 0}])
 async def test_car_pays_on_a_plate_match_despite_wrong_speed_or_heading_if_the_gate_allows_it(
-    road, wrong, is_released
+    road, wrong, is_released, monkeypatch
 ):
     await road.toll_gate()
     anna, lane = await road.car(), road.lanes["bridge"]
     for advert in anna.agent._runtime.discovery.last_heard() if is_released else ():
-        del advert.details["camera_decides"]
+        monkeypatch.delitem(advert.details, "camera_decides")  # The process caches its adverts.
     vars(anna).update(wrong, at_m=AT_M["bridge"] - 2)
     for plate, openings in (("F-RE 1234", 0), (None, 0), (anna.plate, not is_released)):
         lane.show(plate)

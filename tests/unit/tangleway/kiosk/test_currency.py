@@ -206,7 +206,7 @@ async def test_only_members_get_the_members_price(town: Town, tmp_path: Path) ->
 
 
 async def test_desk_refuses_cards_with_fractional_cents_or_wrong_currency_or_group(
-    town: Town,
+    town: Town, monkeypatch
 ) -> None:
     async with (
         town.playing(limit_s=100_000),
@@ -214,7 +214,7 @@ async def test_desk_refuses_cards_with_fractional_cents_or_wrong_currency_or_gro
         town_kiosk(town, "mill", currency=EURO) as at,
     ):
         # The town's shops announce no details, so the kiosk's copy gets what a real site sends.
-        (await at.kiosk._offers.advert("mill")).details["groups"] = ["club"]
+        monkeypatch.setitem((await at.kiosk._offers.advert("mill")).details, "groups", ["club"])
         ids = LinkedIds(at.cards._journal, clock=town.clock, secret=b"s" * 32)
         readers = CardReaders(at.kiosk, ids)
 
