@@ -48,6 +48,18 @@ async def test_ready_by_shows_start_and_cost_before_the_payment_and_the_bill_agr
     await driver.check_price(2.00, tolerance=0.05)
 
 
+@visit(**ONE)
+async def test_car_that_starts_just_before_the_night_names_the_price_that_it_waits_for(site):
+    await open_at(site, "21:45", kw=11, outlets=3, site_kw=22)
+    driver = await site.driver()
+    await driver.scan()
+    await driver.press("charge for up to", code=driver.code, ready_by="01:00", kwh="20")
+    await driver.plug()
+    await until_state(driver.phone, "waits-for-price")
+    assert "Starts at about 21:5" in driver.phone.text
+    assert "Price at 22:00: 0.20 €/kWh" in driver.phone.text.replace(" :", ":")
+
+
 @pytest.mark.parametrize(
     ("opens", "ready_by", "kwh", "euros", "start"),
     [

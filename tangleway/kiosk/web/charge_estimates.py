@@ -14,7 +14,7 @@ from charger_agent.power.planner import LARGE_CHARGE_WH, USUAL_POWER_W, with_tim
 from ledger_core.units import S_PER_HOUR, US_PER_S, WH_PER_KWH
 from tangleway.capacity import QUARTER_S, QUARTERS_A_DAY
 from tangleway.kiosk.offers.quotes import ShownPrice
-from tangleway.negotiation import Usage
+from tangleway.negotiation import Tariff, Usage
 from tangleway.negotiation.exposure import THREE_PHASE_W
 from tangleway.negotiation.terms import PERCENT
 
@@ -67,6 +67,16 @@ def charge_estimate(quote: ShownPrice, *, now_us: int) -> ChargeEstimate | None:
         cost_now=quote.tariff.planned(now_us, lasts_us=lasts_us).cost(usage),
         reachable_wh=reachable_wh if reachable_wh < quote.expected_wh else None,
     )
+
+
+def awaited_price_us(tariff: Tariff, start_us: int) -> int:
+    """Return the time of the price that a car waits for. [µs since the Unix epoch]
+
+    A car that is short of time starts a little before that price.
+    """
+    prices = tariff.kwh_prices(start_us, start_us + QUARTER_S * US_PER_S)
+    at_us, _ = min(prices, key=lambda each: each[1])
+    return at_us
 
 
 def short_of_money_wh(quote: ShownPrice, limit: int) -> int | None:

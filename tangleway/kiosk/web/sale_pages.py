@@ -28,7 +28,7 @@ from tangleway.kiosk.sales.toll_passes import PASS_US
 from tangleway.kiosk.web.bank_pages import BankPages
 from tangleway.kiosk.web.cable_values import doubtful_gap
 from tangleway.kiosk.web.card_pages import CardPages
-from tangleway.kiosk.web.charge_estimates import short_of_money_wh
+from tangleway.kiosk.web.charge_estimates import awaited_price_us, short_of_money_wh
 from tangleway.kiosk.web.end_reasons import end_reason
 from tangleway.kiosk.web.forms import OldFormError, Seal
 from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
@@ -254,6 +254,7 @@ class SalePages:
         cost = sale.paid if live is None else cost_now(live, speed=self._kiosk.clock.speed)
         latest = None if live is None else live.purchases.latest
         tariff = None if latest is None or latest.terms is None else latest.terms.tariff
+        awaited_us = awaited_price_us(tariff, start_us) if tariff and start_us else start_us
         earlier = () if live is None else live.purchases.agreements[:-1]
         time_s = sum(each.bill.usage.stay_s for each in earlier)
         time_s += 0 if progress is None else progress.time_s
@@ -269,7 +270,8 @@ class SalePages:
             "start": start,
             "ready_at": words.time_of_day(ready_us, sale.quote.zone) if ready_us > now_us else "",
             "rate": present_rate(tariff, now_us, words) if tariff else "",
-            "rate_at_start": present_rate(tariff, start_us, words) if tariff and start_us else "",
+            "awaited_at": words.time_of_day(awaited_us, sale.quote.zone) if start_us else "",
+            "awaited_rate": present_rate(tariff, awaited_us, words) if tariff and start_us else "",
             "obstacle": None if live is None else live.obstacle,
             "asks_for_car": live is not None and self._asks_for_car(live),
             "entry_refusal": None if live is None else live.entry_refusal,
