@@ -326,3 +326,16 @@ async def test_charts_timeline_and_forms_fit_each_terminal(town, is_ascii):
                 pictures.append(picture(talk.app))
                 await talk.press("escape")
             assert "".join(pictures).isascii() is is_ascii, set("".join(pictures))
+
+
+async def test_failed_node_is_described_in_the_towns_own_time(town):
+    town.run_until("08:10")
+    async with watched(town, size=(120, 36)) as talk:
+        await talk.press()
+        await talk.fill("X")
+        await talk.press("}")
+        await talk.shows("ledger offline for 10 min")
+        await talk.shows("the node does not answer: it is switched off")
+        await talk.press("4")
+        await talk.shows("LOST 10m")
+        await talk.shows("22m 07:58:00")

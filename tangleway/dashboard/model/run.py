@@ -98,6 +98,11 @@ class ShownRun(msgspec.Struct, kw_only=True):
         is_late = is_recent and self.delay_us >= DELAY_MAX_US and not self.ended_us
         return self.delay_us // US_PER_S if is_late else 0
 
+    @property
+    def clock_rate(self) -> float:
+        """How many seconds pass on the clock that is shown, in one of the viewer's seconds."""
+        return self.speed if self.has_clock and 0 < self.speed < LONGEST_SCENARIO_S else 1.0
+
     def follow_epoch(self, now_us: int) -> None:
         """Move the scenario's clock on, if its runner has started it."""
         if self.epoch_us and not (self.ended_us and self.story_s is not None):

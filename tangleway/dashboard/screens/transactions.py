@@ -46,7 +46,8 @@ def _status_columns(pane: Pane) -> tuple[Column[Tx], ...]:
 
     def age_of(tx: Tx) -> str:
         accepted_us = tx.at_us - pane.model.ledger.skew_s * 1e6 if tx.at_us else tx.heard_us
-        return age((pane.model.now_us - min(accepted_us, tx.heard_us)) / 1e6)
+        age_s = (pane.model.now_us - min(accepted_us, tx.heard_us)) / 1e6
+        return age(age_s * pane.model.run.clock_rate)
 
     def standing(tx: Tx) -> str:
         now = pane.model.tangle.standing(tx)
