@@ -556,6 +556,8 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether the site has paused the car while it charged, and it has taken no power since."""
     measured_w: int = 0
     """The power that the car has shown before it began to wait for cheaper hours. [W]"""
+    is_before_start: bool = False
+    """Whether the sale's energy so far only served to measure that power, so the car may wait."""
     restored_at_us: int = 0
     """The latest restore from a backup that had this car; 0 if none. [µs since the Unix epoch]"""
 

@@ -37,6 +37,13 @@ def test_two_waiting_cars_keep_their_plans_across_a_restart(driver, with_kiosk):
     assert played_rightly(plan)[-1].start_s == plan.at_s(22)
 
 
+def test_car_waits_after_a_restart_during_the_charge_that_measures_its_power():
+    plan = plan_of("sites_at_night", 879030)
+    plan.troubles = [Trouble("site restart", 1, 270, 5)]
+    plan.story_s, plan.heals_s = 600, 0
+    assert played_rightly(plan)[-1].state == "waits-for-price"
+
+
 def test_page_of_a_purchase_with_a_departure_time_asks_for_the_cable():
     played_rightly(site(waits(1, plugs_in=False), for_s=130, begins_h=16))
 
@@ -64,7 +71,7 @@ def test_car_that_would_be_late_starts_early_and_its_page_says_so():
     assert (looks[-1].state, EARLY in looks[-1].text) == ("charging", True)
 
 
-@pytest.mark.seeds(*slow_after(1, (30, 14)))
+@pytest.mark.seeds(*slow_after(1, (30, 14, 879030)))
 def test_each_bill_of_a_generated_site_with_night_prices_keeps_to_its_plan(seed):
     played_rightly(plan_of("sites_at_night", seed))
 
