@@ -96,7 +96,7 @@ def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgra
 
     captured = pay(owner, "mill/1")
     first_cost = charge("1", captured)
-    receipt = document(owner, f"{captured}/receipt")
+    receipt, _, _ = document(owner, f"{captured}/receipt").partition("Signed proof")
     still_open = pay(owner, "mill/2")
     first, second = stripe.payments.values()
     owner.sources = None
@@ -114,7 +114,8 @@ def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgra
     assert [each["amount"] for each in first.refunds[1:]] == [100, 50]
     assert first.kept == first_cost * 100 - 150
     remark = r"You got 1\.50 € back\. .*? Credit note "  # It is not printed.
-    assert re.subn(remark, "", document(owner, f"{captured}/receipt")) == (receipt, 1)
+    today, _, _ = document(owner, f"{captured}/receipt").partition("Signed proof")
+    assert re.subn(remark, "", today) == (receipt, 1)
     expected = [(first_cost, 0), (second_cost, 0), (0, 1), (0, Decimal("0.50"))]
     assert [(Decimal(it["EUR"]), Decimal(it["given back"])) for it in owner.sales()] == expected
     rows = table(owner, "kiosk export")

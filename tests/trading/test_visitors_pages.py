@@ -188,11 +188,15 @@ class Visitor:
         self._meant = self._cards[code]
         await self._open(f"/card/{code}")
 
-    async def _tap(self, button: str, **typed: str) -> None:
-        """Tap a button; an impatient visitor taps twice, reloads, or goes back to tap again."""
+    async def _tap(self, button: str, *, pays_with: str = "", **typed: str) -> None:
+        """Tap a button; an impatient visitor taps twice, reloads, or goes back to tap again.
+
+        `pays_with` is the code of the card that the button uses although it was not typed.
+        """
         phone, chance = self._phone, self._chance
         request = phone.filled(button, **typed)
-        code = self._typed = request[1].get("code", "")
+        self._typed = request[1].get("code", "")
+        code = self._typed or pays_with
         tap = phone.tap_twice if chance.random() < 0.25 else phone.tap
         await self._see(lambda: tap(button, **typed), typed=code)
         habit = chance.choice(("reload", "back", "", "", ""))
@@ -262,7 +266,10 @@ class Visitor:
         elif shares and chance.random() < 0.8:
             (moved,) = cents_in("can add {}", self.page.panel)
             self._day.agreed[self._cards[self._typed]] += moved
-            await self._tap(button := shares[0])
+            (held,) = cents_in("Your first card holds {}", self.page.panel)
+            balances = (await self._day.books()).balances
+            firsts = (code for code, card in self._cards.items() if balances.get(card) == held)
+            await self._tap(button := shares[0], pays_with=next(firsts, ""))
         elif "code" in form.inputs:
             assert codes, "dead end: a card with enough money is refused"
             if "remember" in form.inputs and chance.random() < 0.4:
@@ -584,7 +591,7 @@ def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.seeds(
-    *slow_after(3, (0, 882_197, 882_062, 1, 16, 18, 882_012, 882_017, 882_025, 882_092))
+    *slow_after(3, (0, 882_197, 882_062, 1, 16, 18, 882_012, 882_017, 882_025, 882_092, 882_310))
 )
 def test_no_page_is_false_and_each_has_a_way_on(seed: int, tmp_path: Path, record_property) -> None:
     day = play(tmp_path, seed)
