@@ -63,7 +63,8 @@ class Marks:
         """Do one thing at a time, so that written and called changes take the same course."""
         changes = self._changes
         if changes.is_idle:
-            # An idle town is not run on, so it ends as if nobody had stepped past its last car.
+            # All cars are done, and no change is planned, so time does not advance. The simulation
+            # ends, unless the goal is before `lasts_s`: then the script may still add cars.
             if self._goal_s >= (self._world.scenario.lasts_s or 0):
                 changes.end_waiting(have_cars_joined=False)
             else:

@@ -61,7 +61,10 @@ class DueDocuments:
         return sorted(oldest_first, key=lambda each: each.ended_us or each.began_us)
 
     async def remove(self, sale: VisitorSale) -> None:
-        """Take a sale off the list whose documents are issued, unless it has a newer refund."""
+        """Remove a sale whose documents are issued, unless it has a newer refund.
+
+        This does nothing until `compare_with_book` has succeeded.
+        """
         if self._is_compared:
             latest = await asyncio.to_thread(self._book.latest_entry)
             remove = partial(_REMOVE.run, sale=sale.number, refunded=sale.refunded)
@@ -81,7 +84,7 @@ class DueDocuments:
 
 
 def _add_unchecked(file: sqlite3.Connection, issued: Container[str]) -> None:
-    """List the sales with a refund, and those that have none of the sessions with a receipt."""
+    """List the ended sales with a cost that have a refund, or no session in `issued`."""
     file.create_function("has_receipt", 1, issued.__contains__)
     try:
         _ADD_UNCHECKED.run(file)

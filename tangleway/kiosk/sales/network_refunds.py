@@ -20,13 +20,13 @@ from tangleway.runtime import Absent, DebtEntry, LedgerSettings, Proofs, Runtime
 from tangleway.runtime.journal.note_kinds import NoteKind
 
 COLLECT_US = 10 * US_PER_S
-"""How long one attempt to empty a stay's account may take. [µs]"""
+"""How long one attempt to empty the account of a parking session may take. [µs]"""
 
 EARLIER_REFUNDS_NOTE = NoteKind("kiosk refunds on {}/", int)
 
 
 def earlier_refunds_note(network_number: int) -> NoteKind[int]:
-    """Return the prefix that replaces `REFUNDS_NOTE` for a ledger that the kiosk has left."""
+    """Return the journal prefix for the search positions on a ledger that the kiosk has left."""
     return EARLIER_REFUNDS_NOTE.of(network_number)
 
 
@@ -66,7 +66,11 @@ class NetworkRefunds(SellerRefunds):
         await self._find_all()
 
     async def _save_debt(self, debt: DebtEntry) -> None:
-        """Save a debt once the kiosk has its money, because passing it on asks no other ledger."""
+        """Collect a refund in the kiosk's account on the network, and then save it as a debt.
+
+        The `SellerRefunds` that pay the visitor only use the kiosk's own ledger, so they cannot
+        collect it.
+        """
         runtime = self._runtime
         if isinstance(await runtime.proofs.find_receipt(id_of_record(debt.record)), Absent):
             raise UnavailableError("the network's node has lost the seller's refund")

@@ -106,7 +106,8 @@ class MachineRunner:
         self._node = MachineNode(folder, machine)
         self._alerts = MachineAlerts(machine, now_s=time.monotonic())
         self._copy_alert = CopyAlert(folder, place=machine.name_of(machine.number))
-        # It gets no deaths of the node, which ends with each primary. A missing node has its alert.
+        # The node's exits are not counted as faults: it exits whenever the database's primary
+        # changes. A missing node has its own alert.
         self._faults = RunnerFaults(
             folder, ledger=Path(self._settings.data), notify_after_s=recipient.after_s
         )
@@ -174,7 +175,7 @@ class MachineRunner:
 
     def _node_revision(self) -> str:
         """Return the revision of the node's files; empty while the node shall not run."""
-        # It would refuse every payer as being off time, and move the ledger's time.
+        # With a wrong clock, the node would refuse every payer, and move the ledger's time.
         return "" if self._alerts.has_wrong_clock else self._revision
 
     def _is_serving(self) -> bool:

@@ -1,8 +1,9 @@
 """Keeps the charging profiles of the owner's own back end from raising the site's limits.
 
-A `TxProfile` overrides the default that carries a guest's limit. So the site keeps it, and gives
-the station a copy that is capped at its own limit and ends with that. Each new limit renews the
-copy. A profile that would replace or override another one of the site is rejected.
+A *guest* is a customer of that back end. The site limits a guest with the connector's default
+profile, which a `TxProfile` of the back end would override. So the site saves such a profile, and
+sends the station a copy that is capped at the site's limit and expires with it. Each new limit
+renews the copy. A profile that would replace or override another one of the site is rejected.
 """
 
 import contextlib

@@ -1,4 +1,7 @@
-"""Writes charging profiles in the form that one station follows, and sends them."""
+"""Writes charging profiles in the form that one station follows, and sends them.
+
+Such a form is a *way* (`LimitWay`): a choice of unit, stack level, dates and purpose.
+"""
 
 import contextlib
 import math
@@ -130,6 +133,7 @@ class StationProfiles:
 
     @property
     def sets_default(self) -> bool:
+        """Whether the site sets default profiles: not with both `forward` and `has_room`."""
         return not (self._station.options.forward and self.has_room)
 
     def level(self, way: LimitWay) -> int:

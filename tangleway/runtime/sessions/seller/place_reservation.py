@@ -3,6 +3,9 @@
 Usually the place is *reserved* at once. If the buyer's account cannot pay yet (a *newcomer*), or
 the buyer lacks the free minutes, the place is only *claimed*: others are offered it as a last
 choice. A claim becomes a reservation as soon as the buyer is entitled to one.
+
+The *free minutes* are the daily time for which a seller reserves places without a fee
+(`PlaceAllowance`).
 """
 
 import math

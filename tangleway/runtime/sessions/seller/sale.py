@@ -557,6 +557,7 @@ class SellerSession(Session):
         return self.measured(commands)
 
     def _update_gap(self, state: DeliveryState) -> None:
+        """Update the sale's `CableGap`: a time in which the site could not see the cable."""
         if self._restored.waive_rest():
             return
         if state.gap_us or self.memory.gap:
@@ -568,6 +569,7 @@ class SellerSession(Session):
             )
 
     def _waive_trial(self, last: Reading) -> None:
+        """Waive a charge, up to a limit, if its buyer has only tried a cable of another car."""
         memory = self.memory
         has_flowed = memory.first is not None and last.energy_wh > memory.first.energy_wh
         if memory.is_cable_disowned and has_flowed and not memory.is_trial_waived:
@@ -575,6 +577,7 @@ class SellerSession(Session):
             memory.is_trial_waived = memory.trial_wh_max > 0
 
     def _register_notes(self) -> dict[NoteName, bytes]:
+        """Return the journal entries about a meter that keeps counting while the agent is off."""
         if self.memory.latest is None:
             return {}
         return self._backend.register_notes(self._dialogue.terms)
