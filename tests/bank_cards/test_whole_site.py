@@ -96,7 +96,8 @@ def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgra
 
     captured = pay(owner, "mill/1")
     first_cost = charge("1", captured)
-    receipt, _, _ = document(owner, f"{captured}/receipt").partition("Signed proof")
+    printed = re.compile("1 Example Road .* Signed proof")  # The page around it may change.
+    (receipt,) = printed.findall(document(owner, f"{captured}/receipt"))
     still_open = pay(owner, "mill/2")
     first, second = stripe.payments.values()
     owner.sources = None
@@ -114,8 +115,8 @@ def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgra
     assert [each["amount"] for each in first.refunds[1:]] == [100, 50]
     assert first.kept == first_cost * 100 - 150
     remark = r"You got 1\.50 € back\. .*? Credit note "  # It is not printed.
-    today, _, _ = document(owner, f"{captured}/receipt").partition("Signed proof")
-    assert re.subn(remark, "", today) == (receipt, 1)
+    today, remarks = re.subn(remark, "", document(owner, f"{captured}/receipt"))
+    assert (printed.findall(today), remarks) == ([receipt], 1)
     expected = [(first_cost, 0), (second_cost, 0), (0, 1), (0, Decimal("0.50"))]
     assert [(Decimal(it["EUR"]), Decimal(it["given back"])) for it in owner.sales()] == expected
     rows = table(owner, "kiosk export")
