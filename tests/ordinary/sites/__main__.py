@@ -13,7 +13,6 @@ from contextlib import ExitStack, nullcontext, redirect_stderr, redirect_stdout
 from unittest.mock import patch
 
 import structlog
-from jinja2 import Environment
 
 from tests.ordinary.pins import plan_of
 from tests.ordinary.sites import night_prices
@@ -38,14 +37,6 @@ def say(*words):
 
 def warm_up():
     """Load modules and compile pages once, instead of once for each seed."""
-    codes, compile_page = {}, Environment.compile
-
-    def compile_once(self, *arguments, **keys):
-        if (key := repr((arguments, keys))) not in codes:
-            codes[key] = compile_page(self, *arguments, **keys)
-        return codes[key]
-
-    Environment.compile = compile_once
     with redirect_stdout(io.StringIO()):
         for driver in (*STATIONS, "keba"):
             play(Plan(driver, 16, 16, {1: Device()}, story_s=0, heals_s=0))

@@ -9,7 +9,6 @@ from unittest.mock import patch
 
 import msgspec
 from aiohttp import web
-from jinja2 import Environment
 
 from charger_agent import OutletSettings
 from charger_agent.drivers.simulated import SimulatedCharger
@@ -49,15 +48,6 @@ OUTLETS = ("left", "right")
 
 TOLLS = {"car": 250, "heavy": 700}
 """[cents]"""
-
-_compiled: dict[tuple[object, ...], object] = {}
-
-
-def _compile_once(templates: Environment, *source: object, usual=Environment.compile) -> object:
-    """Share the code of templates: compiling them would take half of each kiosk's time."""
-    if source not in _compiled:
-        _compiled[source] = usual(templates, *source)
-    return _compiled[source]
 
 
 class VisitedTown:
@@ -264,7 +254,6 @@ async def visited_town(
     await town.grant("kiosk", FUNDS)
     async with AsyncExitStack() as stack:
         stack.enter_context(remembered_signatures())
-        stack.enter_context(patch.object(Environment, "compile", _compile_once))
         stack.enter_context(patch.object(SimulatedCharger, "capabilities", frozenset()))
         stack.enter_context(patch.object(shops, "seller_of", shops.seller_with_journal))
         if not began_us:
