@@ -28,7 +28,14 @@ from tangleway.kiosk.sales.saved_sales import (
     VisitorSale,
     has_car_inside,
 )
-from tangleway.negotiation import ElementKind, Service, SessionReceipt, SessionReceiptError
+from tangleway.negotiation import (
+    ElementKind,
+    Service,
+    SessionReceipt,
+    SessionReceiptError,
+    Tariff,
+    Usage,
+)
 from tangleway.records import (
     FinishedSession,
     ReceiptLine,
@@ -37,7 +44,7 @@ from tangleway.records import (
     sales_receipt,
 )
 from tangleway.records.finished import moment
-from tangleway.records.sales_receipts import LOST_TICKET
+from tangleway.records.sales_receipts import LOST_TICKET, measured_line
 from tangleway.runtime.accounts import (
     ON_ACCOUNT,
     CreditBooking,
@@ -171,6 +178,8 @@ class ReceiptIssuer:
             place = LOST_TICKET if first.quote.has_no_ticket else first.place
             stay = [each for each in visit if isinstance(each, StaySale)]
             content = _with_whole_stay(replace(content, place=place), stay)
+            if not visit[0].quote.stay:
+                content = _with_hourly_lines(content, visit[0].quote.tariff)
         elif content.service is Service.CHARGE and len(parts) > 1:
             content = replace(content, lines=_with_one_fee(content))
         elif content.service is Service.TOLL:
@@ -250,6 +259,28 @@ def _with_whole_stay(receipt: SalesReceipt, visit: list[StaySale]) -> SalesRecei
     elif not last.has_cost and (last.left_us or last.exit_paid_us):  # Nothing more was due.
         ended = max(ended, moment(last.began_us).astimezone(zone))
     return replace(receipt, started=started, ended=ended)
+
+
+def _with_hourly_lines(receipt: SalesReceipt, tariff: Tariff) -> SalesReceipt:
+    """Return a stay's receipt with its whole time at the entry's hourly prices.
+
+    The bill at the exit has the time since the last bill as a fee, without a quantity or a price.
+    The lines stay as they are unless the entry's prices give the total, apart from rounding.
+    """
+    priced = [each for each in tariff.elements if each.price]
+    is_hourly = all(each.kind is ElementKind.TIME and not each.schedule for each in priced)
+    if not is_hourly or all(each.kind is not ElementKind.FLAT for each in receipt.lines):
+        return receipt
+
+    usage = Usage(time_s=round(receipt.ended.timestamp() - receipt.started.timestamp()))
+    lines = [measured_line(each, usage) for each in priced if each.cost(usage)]
+    amounts = receipt.currency.round_parts([each.amount for each in lines])
+    rest = receipt.total - sum(amounts)
+    if not lines or abs(rest) > receipt.currency.step:  # Each bill was rounded by itself.
+        return receipt
+    amounts[-1] += rest
+    rounded = (replace(line, amount=amount) for line, amount in zip(lines, amounts, strict=True))
+    return replace(receipt, lines=tuple(rounded))
 
 
 def _sessions_of(sale: VisitorSale) -> tuple[str, ...]:

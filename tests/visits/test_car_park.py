@@ -82,7 +82,10 @@ async def test_stay_paid_in_two_parts_gets_one_receipt_with_the_total(site, bank
 
     (link,) = re.findall('href="([^"]+/receipt)"', driver.phone.page)
     receipt = await driver.phone.open(link)
-    assert re.search(rf"Number 1 .* Parking .* Parking .* Total {total}", receipt), receipt
+    line = rf"Parking 1 h 10 min(?: (\d+) s)? at 6.00 €/h {total} €"
+    found = re.search(rf"Number 1 .* Duration 1 h 10 min {line} Total {total}", receipt)
+    assert found, receipt
+    assert float(total) == pytest.approx(7 + int(found[1] or 0) / 600, abs=0.015)
 
 
 @pytest.mark.parametrize(

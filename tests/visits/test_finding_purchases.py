@@ -1,5 +1,7 @@
 """A phone finds what it has paid, and a receipt can be checked against the sign."""
 
+import re
+
 import pytest
 
 from ledger_core import TOKEN
@@ -95,6 +97,12 @@ async def test_receipt_of_a_capped_stay_names_the_free_time_and_the_cap(site, pr
     assert "The first 5 min are free" in receipt
     assert receipt.count(cap) == 1
     assert "not billed" not in receipt
+
+
+@visit(**ONE)
+async def test_receipt_of_a_long_stay_has_all_time_after_the_free_minutes_at_one_price(site):
+    receipt = await receipt_after_leaving(await parked_at(site, minutes=185, tariff=HOURLY))
+    assert re.search(r"Duration 3 h 5 min Parking 3 h( \d+ s)? at \S+ €/h \S+ € Total", receipt)
 
 
 @visit(**ONE)
