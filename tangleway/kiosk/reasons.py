@@ -90,6 +90,7 @@ class Reason(StrEnum):
     UNKNOWN_CAR = translatable("this phone does not know whose car this is")
     LINK_NEEDS_CODE = translatable("type your prepaid card's code again, then link others")
     LINK_NEEDS_MONEY = translatable("your prepaid card is empty: link others to a new one")
+    NOT_THE_OTHER_CARD = translatable("this is not the code of the other prepaid card: check it")
     NO_LIMIT = translatable("this is no daily limit: type a number above 0")
     UNCLEAR_LIMIT = translatable(
         "this sum is unclear: type it without a separator for thousands, and with at most two"

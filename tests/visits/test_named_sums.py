@@ -165,6 +165,7 @@ async def test_small_card_is_warned_and_two_cards_with_cents_to_spare_open_the_e
     await until_state(phone, "due")
     (due,) = phone.sums("due")
     assert f"Your card holds 1.00 €, but you owe {due:.2f} €" in phone.text
+    assert phone.text.count("Your card holds") == 1
 
     parker.drive_up("exit")
     second = await new_card(site.kiosk, round((due - 1 + 0.02) * 100) * TOKEN // 100)

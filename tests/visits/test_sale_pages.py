@@ -34,6 +34,7 @@ async def test_ready_by_shows_start_and_cost_before_the_payment_and_the_bill_agr
     await driver.press("Show start and cost", code=driver.code, ready_by="07:00", kwh="10")
     assert "Starts at about 22:00 ≈ 2.00 €" in phone.text
     assert "Estimated for 10 kWh at 11.0 kW" in phone.text
+    assert "other cars" not in phone.text
     day_kwh = 11 * seconds_until(site, "22:00") / HOUR
     assert phone.sums("estimate-now") == [pytest.approx(2 + 0.20 * day_kwh, abs=0.01)]
 
@@ -58,6 +59,19 @@ async def test_car_that_starts_just_before_the_night_names_the_price_that_it_wai
     await until_state(driver.phone, "waits-for-price")
     assert "Starts at about 21:5" in driver.phone.text
     assert "Price at 22:00: 0.20 €/kWh" in driver.phone.text.replace(" :", ":")
+
+
+@pytest.mark.parametrize(("euros", "cost_max"), [(100, 8), (6, 6)])
+@visit(**ONE)
+async def test_estimate_at_a_small_connection_names_the_cost_of_an_earlier_start(
+    site, euros, cost_max
+):
+    await open_at(site, "21:00", kw=11, outlets=3, site_kw=22)
+    driver = await site.driver(euros=euros)
+    await driver.scan()
+    await driver.press("Show start and cost", code=driver.code, ready_by="01:00", kwh="20")
+    assert driver.phone.sums("estimate") == [pytest.approx(4, abs=0.1)]
+    assert f"can start earlier. This energy then costs up to {cost_max}.00 €" in driver.phone.text
 
 
 @pytest.mark.parametrize(

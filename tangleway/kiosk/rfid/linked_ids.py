@@ -4,7 +4,8 @@ An *id* names such a card or car, and a *payer* is a prepaid card to which it is
 `link_requests.py` says how a visitor links an id. What it has spent is computed from the sales.
 
 An id can have several payers: a car is sold, a prepaid card is replaced, or somebody has a copy of
-the id. No link changes another one; `readers.py` chooses which one pays.
+the id. A new link changes no other one, unless its visitor also knows the code of that one's
+prepaid card. `readers.py` chooses which one pays.
 
 Anybody who reads an id can copy it. So only its keyed hash is stored, and an id and its copies
 share the daily limit of each link. A link lasts a year, unless its payer renews it.
@@ -252,6 +253,20 @@ class LinkedIds:
             if (linked := await self._notes.get(only)) is not None:
                 rest = linked.without(payer)
                 await self._notes.set(only, rest if rest.payers else None)
+
+    async def replace_link(self, former: str, id_hash: str, *, by: str) -> bool:
+        """Remove a prepaid card's link in favour of another card's valid link to the same id.
+
+        Returns:
+            Whether that has happened, or the other card is the only payer already.
+        """
+        async with self._one_at_a_time:
+            linked = await self._notes.get(id_hash) or LinkedId(payers=())
+            payers = linked.valid_payers(self._clock.now_us())
+            if by not in payers or former == by or former not in linked.payers:
+                return payers == [by]
+            await self._notes.set(id_hash, linked.without(former))
+        return True
 
     async def move_links(self, payer: str, *, to: str) -> None:
         """Let the ids of a prepaid card pay from another one."""

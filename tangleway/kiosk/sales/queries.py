@@ -18,7 +18,8 @@ from sqlalchemy import ColumnElement, bindparam, func, or_, select
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.basics.limits import KIOSK_SHARED_FOR_EXITS, KIOSK_UNPAID_OUTLET_S
 from tangleway.kiosk.offers.quotes import ShownPrice
-from tangleway.kiosk.sales.running import LiveSale
+from tangleway.kiosk.reasons import Reason, reason_of
+from tangleway.kiosk.sales.running import HIDE_CABLE, LiveSale
 from tangleway.kiosk.sales.sale_store import IS_ENDED, SaleQuery, among
 from tangleway.kiosk.sales.sale_tables import (
     CHARGES,
@@ -316,9 +317,19 @@ class SaleQueries:
 
     def admits_second_driver(self, seller: str, place: str) -> bool:
         """Return whether an outlet can be bought although it has a charge, because of a gap."""
+        now_us = self._clock.now_us()
+        return any(admits_second_driver(each, now_us) for each in self._first_sales(seller, place))
+
+    def cause_of_gap(self, seller: str, place: str) -> Reason | None:
+        """Return the fault or outage that hides the cable of an outlet's charge now, if any."""
+        sales = self._first_sales(seller, place)
+        obstacles = (reason_of(each.obstacle) for each in sales if each.obstacle)
+        return next((each for each in obstacles if each in HIDE_CABLE), None)
+
+    def _first_sales(self, seller: str, place: str) -> list[LiveSale]:
+        """Return the sale that uses an outlet, or else those that wait for it."""
         user = self.user_of(seller, place)
-        sales = self.sales_at(seller, place) if user is None else [user]
-        return any(admits_second_driver(each, self._clock.now_us()) for each in sales)
+        return self.sales_at(seller, place) if user is None else [user]
 
     def ahead_of(self, live: LiveSale) -> LiveSale | None:
         """Return the sale for which a charge has to wait at its outlet, if any.

@@ -1,6 +1,7 @@
 """When a charge with a departure time would start and what it would cost, before its payment.
 
 The start comes from the function with which a site plans, for a car that has the site to itself.
+Where power can be short, other cars can bring it forward, so the estimate also has a highest cost.
 """
 
 import math
@@ -14,7 +15,7 @@ from charger_agent.power.planner import LARGE_CHARGE_WH, USUAL_POWER_W, with_tim
 from ledger_core.units import S_PER_HOUR, US_PER_S, WH_PER_KWH
 from tangleway.capacity import QUARTER_S, QUARTERS_A_DAY
 from tangleway.kiosk.offers.quotes import ShownPrice
-from tangleway.negotiation import Tariff, Usage
+from tangleway.negotiation import ElementKind, Tariff, Usage
 from tangleway.negotiation.exposure import THREE_PHASE_W
 from tangleway.negotiation.terms import PERCENT
 
@@ -37,6 +38,9 @@ class ChargeEstimate(NamedTuple):
     """[base units]"""
     cost_now: int
     """The cost of charging at once. [base units]"""
+    cost_max: int
+    """The highest cost if other cars make the start earlier; 0 if they cannot raise the cost.
+    [base units]"""
     reachable_wh: int | None
     """What the car gets in time, if that is less than the visitor has named. [Wh]"""
 
@@ -57,14 +61,17 @@ def charge_estimate(quote: ShownPrice, *, now_us: int) -> ChargeEstimate | None:
     usage = Usage(energy_wh=energy_wh, time_s=energy_wh * S_PER_HOUR // power_w)
     lasts_us = usage.time_s * US_PER_S
     reachable_wh = int(power_w * stays_s / S_PER_HOUR)
+    cost = quote.tariff.planned(start_us, lasts_us=lasts_us).cost(usage)
+    cost_max = _cost_max(quote, usage, now_us=now_us) if wait_s and quote.may_be_short else 0
     return ChargeEstimate(
         energy_wh=energy_wh,
         power_w=power_w,
         ready_by_us=quote.ready_by_us,
         start_us=start_us + US_PER_S if wait_s else 0,  # Sites start a second after a new price.
         waits_for_sun=quote.waits_for_sun,
-        cost=quote.tariff.planned(start_us, lasts_us=lasts_us).cost(usage),
+        cost=cost,
         cost_now=quote.tariff.planned(now_us, lasts_us=lasts_us).cost(usage),
+        cost_max=cost_max if cost_max > cost else 0,
         reachable_wh=reachable_wh if reachable_wh < quote.expected_wh else None,
     )
 
@@ -84,6 +91,18 @@ def short_of_money_wh(quote: ShownPrice, limit: int) -> int | None:
     affordable_wh = _affordable_wh(replace(quote, at_most=limit))
     is_short = quote.ready_by_us and affordable_wh < (quote.expected_wh or LARGE_CHARGE_WH)
     return int(affordable_wh) if is_short else None
+
+
+def _cost_max(quote: ShownPrice, usage: Usage, *, now_us: int) -> int:
+    """Return the cost of a charge that lasts until the departure, at the highest price until then.
+
+    The cost of charging at once is no limit: a car that shares the power can get more of its energy
+    in an expensive hour.
+    """
+    prices = quote.tariff.kwh_prices(now_us, quote.ready_by_us - 1)
+    saving = quote.tariff.price(ElementKind.ENERGY) - max(price for _, price in prices)
+    longest = replace(usage, time_s=(quote.ready_by_us - now_us) // US_PER_S)
+    return min(quote.at_most, quote.tariff.fixed(saving=saving).cost(longest))
 
 
 def _affordable_wh(quote: ShownPrice) -> float:

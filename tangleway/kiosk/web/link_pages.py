@@ -89,6 +89,11 @@ class ShownLink(NamedTuple):
         return f"{Decimal(self.daily_limit) / TOKEN:f}"
 
     @property
+    def may_replace_others(self) -> bool:
+        """Whether it can pay, but another prepaid card's link may pay instead."""
+        return self.has_other_payers and not (self.has_expired or self.refusal)
+
+    @property
     def name_length_max(self) -> int:
         return NAME_LENGTH_MAX
 
@@ -247,10 +252,11 @@ class LinkPages:
         """Do what a button below a link asks for, and lead to the page that shows the result.
 
         The button `remove` only asks. `confirm` removes and stops the links' charges, and `finish`
-        removes and lets them go on. The others are `renew` and `save`.
+        removes and lets them go on. `move` removes the link of the prepaid card whose code was
+        typed. The others are `renew` and `save`.
         """
         fields = await request.post()
-        buttons = ("renew", "save", "confirm", "finish")
+        buttons = ("renew", "save", "move", "confirm", "finish")
         button = next((each for each in buttons if each in fields), "remove")
         sealed = str(fields.get(button, ""))
         form = self._opened(request, sealed)
@@ -261,9 +267,13 @@ class LinkPages:
                 typed = {name: str(fields.get(name, "")) for name in ("name", "limit")}
                 refused = {"id_hashes": form.id_hashes, **typed}
                 return await self._list_page(request, form, notice=error, refused_change=refused)
+        elif form is not None and button == "move":
+            if not await self._move(form, code=str(fields.get("other_code", ""))):
+                notice = Reason.NOT_THE_OTHER_CARD
+                return await self._list_page(request, form, notice=notice, unmoved=form.id_hashes)
         elif form is not None and button != "remove":
             await self._renew_or_remove(form, button)
-        parameter = {"renew": "seal", "save": "saved"}.get(button, "remove")
+        parameter = {"renew": "seal", "save": "saved", "move": "saved"}.get(button, "remove")
         raise web.HTTPSeeOther(f"/links?{urlencode({parameter: sealed})}")
 
     async def _save(self, form: ChangeLinksForm, fields: Mapping[str, object]) -> None:
@@ -271,6 +281,11 @@ class LinkPages:
         name = str(fields.get("name", ""))
         for id_hash in form.id_hashes:
             await self._ids.change(form.card, id_hash, name=name, daily_limit=limit)
+
+    async def _move(self, form: ChangeLinksForm, *, code: str) -> bool:
+        """Let a link replace that of another prepaid card, whose code proves its ownership."""
+        former = await self._cards.find(code.strip()) or ""
+        return await self._ids.replace_link(former, form.id_hashes[0], by=form.card)
 
     async def _renew_or_remove(self, form: ChangeLinksForm, button: str) -> None:
         for id_hash in form.id_hashes:

@@ -13,6 +13,7 @@ from ledger_core import TOKEN, TanglewayError
 from ledger_core.units import US_PER_S, ceil_div
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
+from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.web.bank_pages import BankForm, BankPages
 from tangleway.kiosk.web.coming_day import coming_day, ready_choices
 from tangleway.kiosk.web.forms import Seal
@@ -27,6 +28,9 @@ NUMBER_SIZE = 16
 
 CENT = TOKEN // 100
 """Limits and debts are shown in hundredths, also in a network without a currency. [base units]"""
+
+FAULTS = frozenset({Reason.OUT_OF_ORDER, Reason.OUT_OF_SERVICE})
+"""The causes of a gap in which an outlet surely gives no power."""
 
 
 class ChargeForm(msgspec.Struct, frozen=True):
@@ -72,8 +76,12 @@ class PriceForms:
             plugged_s = max(0, self._kiosk.now_us() - quote.plugged_us) // US_PER_S
 
         is_stay = quote.service is Service.PARK
+        sales = self._kiosk.sales
+        gap_cause = sales.cause_of_gap(quote.seller, quote.place) if quote.takes_over_us else None
         return {
             "plugged_s": plugged_s,
+            "is_cable_hidden": gap_cause is not None,
+            "fault": gap_cause if gap_cause in FAULTS else None,
             "rated_w": quote.power_w * PERCENT // HIGH_VOLTAGE_PERCENT,
             "tolls": {name: await self._toll(quote, name, client) for name in quote.toll_classes},
             "sells_lost_tickets": is_stay and await self._kiosk.sells_lost_tickets(quote.seller),

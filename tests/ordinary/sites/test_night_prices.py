@@ -66,9 +66,10 @@ def test_waiting_car_keeps_its_plan_beside_two_cars_that_take_all_power(others_c
 
 def test_car_that_would_be_late_starts_early_and_its_page_says_so():
     stays = waits(1, ready_h=26), TimedStay(2, 70)
-    looks = played_rightly(site(*stays, for_s=800, site_a=16, begins_h=21.5))
+    looks = played_rightly(site(*stays, for_s=1_000, site_a=16, begins_h=21.5))
     assert (looks[1].state, EARLY in looks[1].text) == ("waits-for-price", False)
     assert (looks[-1].state, EARLY in looks[-1].text) == ("charging", True)
+    assert "started earlier" in looks[-1].text
 
 
 @pytest.mark.seeds(*slow_after(1, (30, 14, 879030)))

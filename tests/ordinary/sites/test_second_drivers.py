@@ -76,6 +76,32 @@ def test_first_drivers_stop_does_not_end_the_charge_of_a_driver_who_has_paid_aft
     play(steps, "ocpp16")
 
 
+@pytest.mark.parametrize(
+    ("kind", "warning"), [("fault", "This outlet is out of order"), ("link down", "No connection")]
+)
+def test_second_drivers_form_names_the_gap_and_leads_the_first_payer_to_the_charge(kind, warning):
+    async def steps(at):
+        await at.start_charge()
+        trouble = at.site.beside(at.trouble(kind, 200))
+        await wait(180)
+        await (other_phone := await new_driver(at)).scan(f"/at/{at.site.name}/1")
+        assert "Pay only if its car has left" in other_phone.phone.text
+        assert warning in other_phone.phone.text
+        assert "Cable connected" not in other_phone.phone.text
+
+        await trouble
+        await wait(60)
+        await other_phone.phone.open()
+        is_in_doubt = kind == "fault"  # After an outage, the transaction proves the car.
+        assert ("Cable connected" in other_phone.phone.text) is is_in_doubt
+        assert warning not in other_phone.phone.text
+        await other_phone.press("Show the charge", code=at.person.code)
+        assert other_phone.phone.address == at.person.phone.address
+        assert other_phone.phone.button("Stop")
+
+    play(steps, "ocpp16")
+
+
 async def suspend_by_stranger(at):
     """Return a stranger who has paid for the first driver's car, and that car's earlier energy."""
     await at.start_charge()

@@ -43,6 +43,26 @@ async def charge_with(town: VisitedTown, badge: str) -> int:
     return live.sale.paid
 
 
+async def test_badge_moves_to_a_new_card_only_with_the_code_of_the_old_one(tmp_path: Path) -> None:
+    async with visited_town(tmp_path, "mill") as town:
+        old, new, unrelated = [await town.card(1_000) for _ in range(3)]
+        await link(town, await town.phone_with(old), "04A1")
+        await link(town, phone := await town.phone_with(new), "04A1")
+        assert "The other prepaid card may pay instead of this one" in phone.text
+
+        for code in (unrelated, new, "no code"):
+            page = await phone.tap("Move the link to this card", other_code=code)
+            assert "This is not the code of the other prepaid card" in page
+        assert len(await town.ids.allowances(town.ids.hash_of("04A1"))) == 2
+
+        page = await phone.tap_twice("Move the link to this card", other_code=old)
+        assert "Your change is saved" in page
+        assert "other prepaid card" not in page
+        paid = await charge_with(town, "04A1") // CENT
+        assert paid > 0
+        assert (await town.cents_on(old), await town.cents_on(new)) == (1_000, 1_000 - paid)
+
+
 async def test_remove_all_works_after_the_phone_has_forgotten_the_card(tmp_path: Path) -> None:
     async with visited_town(tmp_path, "mill") as town:
         phone = town.phone()

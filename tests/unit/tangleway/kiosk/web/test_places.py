@@ -1,11 +1,13 @@
 """What the pages say about a place: its name, its sign, and what an open page does there."""
 
 import datetime as dt
+from functools import partial
 
 import pytest
 from babel import Locale
 
 from ledger_core import Currency
+from tangleway.kiosk import KioskSettings
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.layout import UPDATE_HEADER
 from tangleway.kiosk.web.place_names import PlaceNames
@@ -24,6 +26,19 @@ def test_places_and_usual_classes_have_names_instead_of_ids():
     assert names.of("mill-toll", "toll") == "Rheinbrücke"
     assert names.of("lot-parking", "park") == "lot, Parkplatz"
     assert [names.vehicle_class(each) for each in ("truck", "Receipt")] == ["Lkw", "Receipt"]
+
+
+async def test_receipts_page_names_the_place_but_the_saved_document_does_not(tmp_path, monkeypatch):
+    named = partial(KioskSettings, place_names={"gate": "Old Bridge"})
+    monkeypatch.setattr("tests.support.kiosk.visited_town.KioskSettings", named)
+    async with visited_town(tmp_path, "gate") as town:
+        phone = await town.phone_with(await town.card(500))
+        await phone.open("/at/gate")
+        await phone.tap("Pay the toll")
+        await town.until(phone, "Receipt")
+        await town.clock.sleep(10)
+        assert "Receipt Old Bridge" in await phone.follow("Receipt")
+        assert "Old Bridge" not in await phone.follow("Save as a file")
 
 
 def test_price_that_ends_at_a_time_of_day_names_that_time():
