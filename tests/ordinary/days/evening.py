@@ -27,9 +27,10 @@ HEADWAY_S = 5
 
 async def play_evening(road, day, cars):
     """Return each car's `Evening` by its name."""
+    # A car may warn of the gantry as soon as it advertises, before its start has returned.
+    lines_before = {each.name: len(each.lines) for each in cars}
     gantry = await TollSeller.gantry(road, at_m=GANTRY_M)
     paid_before = {each.name: _paid(road, each, "bridge") for each in cars}
-    lines_before = {each.name: len(each.lines) for each in cars}
     for car in cars:
         car.waits_s, car.passed_s, car.has_roof = {}, {}, False
 
