@@ -65,7 +65,9 @@ endef
 
 # More processes than cores, because many tests wait. After a failure, it leaves out the tests that
 # have passed, unless the source has changed; a complete `.ci/run` starts from the beginning.
+# Without compiled engines, each node of a test would begin to compile them, and be stopped midway.
 second-tier: $(SETUP)
+	@$(BIN)/python -m ledger_core.engines.compiled_code || true
 	@$(call test_and_repeat,$(BIN)/pytest,--tier second --ignore tests/architecture,\
 		-n 5 --save-costs=.venv/costs.txt --resume=.venv/second-tier-passed)
 
