@@ -8,6 +8,7 @@ import re
 import shlex
 import subprocess
 import sys
+import time
 from contextlib import chdir, contextmanager
 from decimal import Decimal
 from types import SimpleNamespace
@@ -25,6 +26,9 @@ from tests.support.processes.servers import free_port
 LOOK_S = 0.3
 """Pause between two looks at the site. [s]"""
 
+LOOK_MAX_S = 1.0
+"""Most looks run a command, so the pause grows to a tenth of the wait, up to this. [s]"""
+
 
 def page_commands(page, heading):
     """Return the commands below a heading of a page of the manual."""
@@ -34,7 +38,8 @@ def page_commands(page, heading):
 
 
 def released_sources(commit, folder):
-    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
+    words = ["git", "archive", commit, ":!tests", ":!docs"]  # Those are two thirds of its size.
+    archive = subprocess.run(words, cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
         pytest.skip(f"this copy of the project has no history back to {commit}")
     folder.mkdir(parents=True, exist_ok=True)
@@ -43,8 +48,11 @@ def released_sources(commit, folder):
 
 
 def wait_for(holds, what):
+    began_s = time.monotonic()
+
     async def look():
-        return await asyncio.to_thread(holds) or await SystemClock().sleep(LOOK_S)
+        pause_s = min(max(LOOK_S, (time.monotonic() - began_s) / 10), LOOK_MAX_S)
+        return await asyncio.to_thread(holds) or await SystemClock().sleep(pause_s)
 
     asyncio.run(until(look, what))
 

@@ -23,6 +23,12 @@ OFFLINE_OPTIONS = (
 )
 """With these, the browser contacts no server of its own accord."""
 
+TOOLBAR_OPTION = (
+    "--disable-features=InitialWebUI,WebUIReloadButton,"
+    "WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup"
+)
+"""Without it, Chromium renders parts of its toolbar as web pages, which costs a second or more."""
+
 SAID = b"DevTools listening on "
 """How the browser begins to say where it listens."""
 
@@ -78,6 +84,7 @@ async def browser(folder):
     process = await asyncio.create_subprocess_exec(
         *(PROGRAM, "--headless=new", *ROOTS_OPTION, "--disable-gpu", "--remote-debugging-port=0"),
         *OFFLINE_OPTIONS,
+        TOOLBAR_OPTION,
         *(f"--user-data-dir={folder / 'profile'}", "about:blank"),
         stderr=asyncio.subprocess.PIPE,
     )

@@ -4,6 +4,7 @@ These are `ledger run`, `--with-ledger`, and runners inside a test's own process
 """
 
 import asyncio
+import os
 import sys
 from asyncio import create_subprocess_exec
 from unittest.mock import patch
@@ -13,6 +14,10 @@ from tests.support.processes.forked_process import needs_new_python
 
 TIED_PYTHON = (str(PARENT_DEATH), sys.executable)
 """The fourth and sixth word of the command with which a runner starts a part."""
+
+ENGINE = "TANGLEWAY_ENGINE"
+"""A runner keeps such variables from its parts. Tests set this one for the node of `ledger run`,
+which would spend half a second on the self-test of the vector engine."""
 
 
 class ForkedPart:
@@ -45,6 +50,8 @@ def forking_parts(template):
         options.pop("process_group", None)  # Each fork has its own.
         if channels := options.pop("pass_fds", ()):
             [options["stdin"]] = channels
+        if ENGINE in os.environ and options.get("env"):
+            options["env"] = options["env"] | {ENGINE: os.environ[ENGINE]}
         process = template().start(words[5:], **options)
         part = ForkedPart(process)
         if process.stdout:
