@@ -14,6 +14,7 @@ from tests.released.manual import with_both_manuals
 from tests.support.drivers.relay_bench import do, relay_bench
 from tests.support.manual_pages import FENCE, ROOT
 from tests.support.patience import until
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, run_here
 from tests.support.processes.servers import free_port
 
@@ -104,9 +105,10 @@ def http_barrier(port):
 
 def doctor(owner, answers, *words):
     command = [COMMAND, "doctor", "gate", *words]
-    return subprocess.run(
-        command, cwd=owner.folder, input=answers, capture_output=True, text=True, check=False
-    )
+    pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+    with forked_process.start(command, cwd=owner.folder, text=True, **pipes) as process:
+        output, errors = process.communicate(answers)
+    return subprocess.CompletedProcess(command, process.returncode, output, errors)
 
 
 @with_both_manuals

@@ -21,6 +21,7 @@ import pytest
 
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.cli.command import run_command
+from tests.support.processes.forked_process import ForkedProcess, start
 from tests.support.processes.running_command import COMMAND, END_S, RUN_S, run_here
 from tests.support.processes.servers import free_port
 
@@ -104,16 +105,14 @@ tariff.elements = [{{ kind = "energy", price = "0.40" }}, {{ kind = "time", pric
 
 
 @contextmanager
-def running_site(folder: Path) -> Iterator["subprocess.Popen[str]"]:
+def running_site(folder: Path) -> Iterator[ForkedProcess]:
     """Run the site in a folder with its own ledger, from the moment at which it is ready."""
     file = folder / "site.toml"
     if not file.exists():
         ports = [free_port() for _ in range(2)]
         file.write_text(SITE.format(ports=ports, no_key="0" * 64), "utf-8")
     words = ["charger", str(file), "--with-ledger", "--data", str(folder / "data")]
-    site = subprocess.Popen(
-        [COMMAND, *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
-    )
+    site = start([COMMAND, *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     try:
         assert site.stdout is not None
         assert any('"ready"' in line for line in site.stdout), "the site has not started"

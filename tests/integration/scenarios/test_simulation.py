@@ -7,6 +7,7 @@ import select
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -20,6 +21,7 @@ from scenarios.simulation.world import World
 from tests.integration.scenarios.simulated_failures import failures
 from tests.integration.scenarios.town_without_till import town_without_till
 from tests.support.patience import PATIENCE_S, until
+from tests.support.processes import forked_process
 from tests.support.processes.process_watch import watch_process
 from tests.support.processes.running_command import run_here, running_command
 from tests.support.shares import slow_after
@@ -53,6 +55,18 @@ def town() -> Scenario:
     """Give the demo's town, in trouble."""
     scenario = town_without_till()
     return msgspec.structs.replace(scenario, trouble=TROUBLE, time_limit_s=900.0, must=Must())
+
+
+@pytest.fixture
+def forked_workers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Fork the workers of `simulate`. They share the template's hash seed, and end with it."""
+
+    def start(words, *, stdin, stdout, text, **_):
+        words = [word for word in words if not word.startswith("--parent=")]
+        return forked_process.start(words, stdin=stdin, stdout=stdout, text=text)
+
+    forking = SimpleNamespace(Popen=start, PIPE=subprocess.PIPE)
+    monkeypatch.setattr("scenarios.simulation.seeds.subprocess", forking)
 
 
 def test_simulated_commute_scenario_passes_all_checks_without_faults() -> None:
@@ -187,6 +201,7 @@ def test_simulate_command_writes_its_json_result(tmp_path: Path) -> None:
     assert document["wall_s"] > 0
 
 
+@pytest.mark.usefixtures("forked_workers")
 def test_failed_seed_exits_with_6_and_prints_the_command_to_reproduce_it(tmp_path: Path) -> None:
     """Report and JSON result name the failed invariant."""
     file = tmp_path / "greedy.toml"
@@ -202,6 +217,7 @@ def test_failed_seed_exits_with_6_and_prints_the_command_to_reproduce_it(tmp_pat
     assert document["failures"][0]["seed"] == 5
 
 
+@pytest.mark.usefixtures("forked_workers")
 def test_interrupted_multi_seed_run_resumes_from_its_result_file(tmp_path: Path) -> None:
     """A result file that is damaged or does not match is replaced."""
     hunt = ("simulate", "one_charge", "--seeds", "1..4", "--jobs", "1", "--json")
@@ -224,6 +240,7 @@ def test_interrupted_multi_seed_run_resumes_from_its_result_file(tmp_path: Path)
         assert json.loads(target.read_text("utf-8"))["digests"] == document["digests"]
 
 
+@pytest.mark.usefixtures("forked_workers")
 def test_multi_seed_run_can_write_its_json_result_into_a_named_pipe(tmp_path: Path) -> None:
     """The pipe is not read first, which would block forever."""
     pipe = tmp_path / "pipe"
@@ -240,7 +257,7 @@ def test_multi_seed_run_can_write_its_json_result_into_a_named_pipe(tmp_path: Pa
 
 async def test_killed_multi_seed_run_leaves_a_partial_result(tmp_path: Path) -> None:
     target = tmp_path / "seeds.json"
-    hunt = ("simulate", "one_charge", "--seeds", "1..5000", "--json", str(target))
+    hunt = ("simulate", "one_charge", "--seeds", "1..5000", "--jobs", "1", "--json", str(target))
     with running_command(*hunt) as process:
 
         def has_saved():
@@ -288,6 +305,7 @@ def test_trace_shows_both_sides_of_a_negotiation_in_time_order(town: Scenario) -
     assert sum("billed" in line for line in first) == 2
 
 
+@pytest.mark.usefixtures("forked_workers")
 def test_json_option_with_a_dash_prints_only_json_to_stdout_and_writes_no_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

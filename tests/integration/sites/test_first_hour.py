@@ -6,7 +6,6 @@ import os
 import re
 import signal
 import socket
-import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +19,7 @@ from tangleway.operations.sites.local_ledger import begin
 from tangleway.runtime import AgentSettings, LedgerSettings, SystemClock
 from tangleway.settings import write_key
 from tests.integration.support.example_site import config, said, site
-from tests.support.processes.running_command import COMMAND, END_S
+from tests.support.processes.running_command import END_S, run_command
 from tests.support.processes.servers import NETWORK, live_node
 
 
@@ -72,15 +71,13 @@ def test_status_and_export_commands_find_the_sites_data_from_its_settings_file(
     file = config(tmp_path)
     file.write_text(re.sub(r"node_key = .*", "", file.read_text("utf-8")), "utf-8")
 
-    def run(*words: str) -> subprocess.CompletedProcess[str]:
-        command = [COMMAND, *words]
-        return subprocess.run(command, capture_output=True, text=True, check=False, timeout=END_S)
-
     with site(str(file), "--with-ledger", "--data", str(tmp_path / "my data")) as process:
         said(process, "ready")
-        status = run("status", "--config", str(file))
-        export = run("sessions", "export", "--data", str(file), "--format", "csv", "--by", "month")
-    alone = run("charger", str(file))
+        status = run_command("status", "--config", str(file))
+        export = run_command(
+            "sessions", "export", "--data", str(file), "--format", "csv", "--by", "month"
+        )
+    alone = run_command("charger", str(file))
 
     assert "site-ocpp16" in status.stdout, status.stderr
     assert export.returncode == 0, export.stderr
@@ -110,12 +107,8 @@ def test_port_in_use_exits_with_3_and_a_one_line_explanation(tmp_path: Path) -> 
     file = config(tmp_path)
     port = int(file.read_text("utf-8").split("ws://127.0.0.1:")[1].split("/")[0])
     with socket.create_server(("127.0.0.1", port)):
-        done = subprocess.run(
-            [COMMAND, "charger", "--config", str(file), "--with-ledger", "--data", str(tmp_path)],
-            capture_output=True,
-            text=True,
-            check=False,
-            timeout=END_S,
+        done = run_command(
+            "charger", "--config", str(file), "--with-ledger", "--data", str(tmp_path)
         )
     assert done.returncode == 3
     assert "choose another port" in done.stderr.splitlines()[-1]
