@@ -9,12 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.released.releases import record_file, record_files
+from tests.released.releases import newest_first, record_file, record_files
 from tests.released.stored import put_back
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop
+from tests.support.shares import slow_after
+
+*LATER, OLDEST = newest_first("backup")
 
 
-@pytest.fixture(params=list(record_files("backup")))
+@pytest.fixture
 def backup(request: pytest.FixtureRequest) -> dict:
     """Return what `backups.py` has recorded. The site's bill is in the packed format."""
     return dict(map(json.loads, record_file("backup", request.param).read_bytes().splitlines()))
@@ -46,6 +49,7 @@ def sold(shop: Shop) -> list[int]:
     return [round(float(row["tokens"]) * 1e6) for row in csv.DictReader(table.splitlines())]
 
 
+@pytest.mark.parametrize("backup", record_files("backup"), indirect=True)
 def test_all_sales_are_restored(shop: Shop, facts: dict) -> None:
     (receipt,) = shop.folder.glob("data/receipts/*.json")
     shop.do(f"tangleway receipt verify '{receipt}' --policy data/policy.toml")
@@ -53,6 +57,7 @@ def test_all_sales_are_restored(shop: Shop, facts: dict) -> None:
     assert sold(shop) == [facts["cards"]["spent"]]
 
 
+@pytest.mark.parametrize("backup", slow_after(2, [OLDEST, *LATER]), indirect=True)
 def test_prepaid_card_can_pay_for_a_charge_after_the_restore(shop: Shop, facts: dict) -> None:
     shop.do("tangleway ledger confirm-clock")  # The last payment is more than a day old.
     shop.start(START_SITE)

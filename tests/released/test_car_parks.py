@@ -10,6 +10,7 @@ from parking_agent.parking_by_hand import ParkingByHand
 from tests.released.car_parks import Square, open_square
 from tests.released.debts import until
 from tests.released.releases import recorded
+from tests.released.sampling import sampled
 from tests.released.stored_town import town_of
 from tests.support.patience import beside
 from tests.support.town.town import GRANT, Town
@@ -58,7 +59,7 @@ async def asks_for_the_exit(square: Square) -> None:
         assert await kiosk.open_again(await square.sale("anna"))
 
 
-@pytest.mark.parametrize("name", LEFT)
+@pytest.mark.parametrize("name", sampled(LEFT))
 async def test_car_parked_under_an_old_release_can_leave_after_an_upgrade(name: str) -> None:
     town = await town_of(LEFT[name], Town(speed=1.0), outage_s=5)
     async with town.playing(step_s=0.1), open_square(town, has_cameras="cameras" in name) as square:

@@ -27,6 +27,7 @@ from tangleway.upgrades.books import BOOK_FORMAT
 from tangleway.upgrades.journals import JOURNAL_FORMAT, convert_journal
 from tests.released.releases import recorded
 from tests.released.stored import put_back, written
+from tests.support.shares import slow_after
 from tests.unit.tangleway.runtime.accounts.samples import NOW, draft
 
 NOW_US = 1_800_000_000_000_000
@@ -118,12 +119,13 @@ def convert_until_killed(file, steps):
 
 
 @pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
-async def test_conversion_that_is_killed_at_random_points_loses_nothing(file):
+@pytest.mark.parametrize("stride_max", slow_after(1, [400, 60]))
+async def test_conversion_that_is_killed_at_random_points_loses_nothing(file, stride_max):
     with JournalReader(file) as reader:
         expected = notes_but_sales(reader)
     before, chance, kills, steps = written(file), random.Random(228), 0, 0
 
-    while convert_until_killed(file, steps := steps + chance.randint(1, 60)):
+    while convert_until_killed(file, steps := steps + chance.randint(1, stride_max)):
         kills += 1
         if execute(file, "PRAGMA user_version") == (JOURNAL_FORMAT,):
             break

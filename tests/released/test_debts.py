@@ -5,6 +5,7 @@ import pytest
 from tangleway.runtime.debts import DEBT_NOTE
 from tests.released.debts import MILL, drive, open_car_park, until
 from tests.released.releases import recorded
+from tests.released.sampling import sampled
 from tests.released.stored_town import town_of
 from tests.support.kiosk.stored_sales import saved_sales
 from tests.support.kiosk.town_kiosk import town_kiosk
@@ -21,7 +22,9 @@ OUTAGES = pytest.mark.parametrize("outage_s", [5, 100_000], ids=["valid", "expir
 
 
 def scenario_list(beginning: str) -> pytest.MarkDecorator:
-    return pytest.mark.parametrize("name", [name for name in LEFT if name.startswith(beginning)])
+    return pytest.mark.parametrize(
+        "name", sampled(name for name in LEFT if name.startswith(beginning))
+    )
 
 
 async def town_after(name: str, outage_s: float = 5) -> Town:

@@ -4,6 +4,7 @@ import pytest
 
 from tests.released.purchases import forecourt
 from tests.released.releases import recorded
+from tests.released.sampling import sampled
 from tests.released.stations import SITE_W, in_virtual_time
 from tests.released.stored_town import town_of
 from tests.support.town.shops import ENERGY_PRICE
@@ -20,7 +21,7 @@ async def upgraded(name):
     return court
 
 
-@pytest.mark.parametrize("name", [name for name in LEFT if "waits" in name])
+@pytest.mark.parametrize("name", sampled(name for name in LEFT if "waits" in name))
 def test_purchase_waiting_for_a_plug_in_charges_after_an_upgrade(name):
     async def plug_in_after_the_upgrade():
         court = await upgraded(name)
@@ -41,7 +42,7 @@ def test_purchase_waiting_for_a_plug_in_charges_after_an_upgrade(name):
     in_virtual_time(plug_in_after_the_upgrade())
 
 
-@pytest.mark.parametrize("name", [name for name in LEFT if "suspected" in name])
+@pytest.mark.parametrize("name", sampled(name for name in LEFT if "suspected" in name))
 def test_station_that_ignored_its_limits_stays_off_after_an_upgrade(name):
     async def wait_after_the_upgrade():
         court = await upgraded(name)

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.released.releases import recorded
+from tests.released.sampling import sampled
 from tests.released.stations import SITE_W, Forecourt, charging, in_virtual_time
 from tests.released.stored_town import town_of
 from tests.support.town.shops import ENERGY_PRICE
@@ -44,7 +45,7 @@ async def upgrade(name):
         assert set((await powers_w(court.left, 60))[5:]) == {SITE_W}  # No form is tried again.
 
 
-@pytest.mark.parametrize("name", LEFT)
+@pytest.mark.parametrize("name", sampled(LEFT))
 def test_running_charge_and_saved_station_state_survive_an_upgrade(name):
     in_virtual_time(upgrade(name))
 
