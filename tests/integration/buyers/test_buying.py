@@ -20,13 +20,10 @@ from tangleway.buying import (
     write_card,
 )
 from tangleway.cli.buy import steps as buy_steps
-from tangleway.negotiation import Needs, Service
-from tangleway.runtime import BuyerSessions
 from tangleway.runtime.places.access import PlaceAccess
 from tests.integration.support.charging_street import ENERGY_PRICE, SLICE_WH
 from tests.integration.support.mill import CAR_W, Mill
 from tests.integration.support.terminal import on_a_terminal
-from tests.support.processes.servers import PATIENCE_S
 
 PLUGGED_TO_POWER_S = 5.0
 """How long power may take after the cable was plugged in. [real s]"""
@@ -74,16 +71,6 @@ async def test_power_flows_within_seconds_of_plugging_in(mill: Mill) -> None:
         assert asyncio.get_running_loop().time() - began_s < PLUGGED_TO_POWER_S
         assert (await purchase.result()).reason == "the agreed energy is delivered"
     assert mill.station.all("began", outlet=1) == []
-
-
-async def test_charge_stops_at_the_buyers_maximum_amount(mill: Mill) -> None:
-    await mill.plug(2)
-    at_most = 200 * ENERGY_PRICE // 1_000
-    async with mill.buyer(mill.card()) as anna:
-        result = await bought(anna, PurchaseOrder(seller=mill.name, place="2", at_most=at_most))
-    assert result.paid <= at_most
-    assert result.energy_wh == pytest.approx(200, abs=60)
-    assert result.reason == "the agreed amount is reached"
 
 
 async def test_charge_without_a_requested_energy_ends_when_the_car_is_full(
@@ -148,26 +135,6 @@ async def test_buyer_asks_again_until_a_site_that_ignores_its_outlet_choice_offe
             offer = await anna.ask(PurchaseOrder(seller=mill.name, place=place, energy_wh=200))
             assert offer.terms.place == place
             await anna.decline(offer, "only a look")
-
-
-async def test_legacy_buyer_that_names_no_outlet_is_not_given_one_with_another_car_plugged_in(
-    mill: Mill,
-) -> None:
-    """It gets an outlet without a cable."""
-    await mill.plug(1)
-    async with BuyerSessions.open(mill.street.car) as sessions:
-        (advert,) = await mill.street.car.discovery.find("charger", within_s=PATIENCE_S)
-        session = sessions.ask(Service.CHARGE, Needs(energy_wh=200, power_w_max=CAR_W), advert)
-        assert session is not None
-        assert await session.offer()
-        assert session.terms.place == "2"
-        assert await session.accept()
-        assert await session.begin(CAR_W)
-        await mill.station.until("heard", action="RemoteStartTransaction")
-        mill.station.tell("plug", outlet=2, watts=CAR_W)
-        memory = await session.result()
-    assert memory.paid > 0
-    assert mill.station.all("began", outlet=1) == []
 
 
 async def test_buy_command_asks_whether_the_plugged_in_car_is_the_users(

@@ -53,7 +53,7 @@ def test_example_driver_passes_the_conformance_suite() -> None:
     )
 
 
-@pytest.mark.parametrize("step_wh", slow_after(2, [100, 1, 10]))
+@pytest.mark.parametrize("step_wh", slow_after(1, [100, 1, 10]))
 def test_example_driver_for_an_http_wallbox_passes_the_conformance_suite(tmp_path, step_wh) -> None:
     """Its wallbox cannot end a limit, so it is not tried without a connection."""
     done = run_web_example(tmp_path, f"meter_step_wh = {step_wh}")

@@ -11,6 +11,7 @@ import pytest
 from tests.integration.support.whole_site import owner_in
 from tests.support.processes.running_command import RUN_S
 from tests.support.project import ROOT
+from tests.support.shares import slow_after
 
 LONG_PATH = 150
 """Longer than any system allows for the address of a socket. [characters]"""
@@ -76,11 +77,18 @@ def test_site_in_a_long_folder_sells_a_charge_and_answers_staff(long_folder, var
         assert owner.stop() == 0
 
 
-def test_demo_passes_its_checks_and_each_seller_has_a_staff_socket(long_folder, python):
-    python("-m", "tangleway", "demo", "--headless", "--json", "result.json", "--data", "run")
+@pytest.mark.parametrize(
+    ("command", "services"),
+    slow_after(1, [("run one_charge", {"charge"}), ("demo", {"charge", "park", "toll"})]),
+)
+def test_scenario_passes_its_checks_and_each_seller_has_a_staff_socket(
+    long_folder, python, command, services
+):
+    options = ("--headless", "--json", "result.json", "--data", "run")
+    python("-m", "tangleway", *command.split(), *options)
 
     result = json.loads((long_folder / "result.json").read_text())
-    assert {row["service"] for row in result["sessions"]} == {"charge", "park", "toll"}
+    assert {row["service"] for row in result["sessions"]} == services
     assert all(finding["ok"] for finding in result["invariants"])
     logs = [each.read_text() for each in (long_folder / "run/logs").iterdir()]
     assert logs

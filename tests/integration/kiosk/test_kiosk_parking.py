@@ -24,6 +24,7 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.patience import until
 from tests.support.processes.kiosk_at_the_mill import kiosk_settings, new_card, running_kiosk
 from tests.support.processes.servers import free_port, mosquitto
+from tests.support.shares import slow_after
 from tests.support.town.shops import tariff
 
 HOUR_PRICE = TOKEN
@@ -189,7 +190,7 @@ async def test_refund_is_shown_on_the_parking_sessions_page(
         assert await anna.balance() == 10 * TOKEN
 
 
-@pytest.mark.parametrize("is_forgotten", [False, True])
+@pytest.mark.parametrize("is_forgotten", slow_after(1, [True, False]))
 async def test_a_car_that_staff_let_out_owes_nothing(
     square: Square, tmp_path: Path, *, is_forgotten: bool
 ) -> None:

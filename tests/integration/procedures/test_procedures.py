@@ -10,9 +10,9 @@ from tests.support.owners.judge import harms, harms_so_far
 QUICK_ROUNDS = (
     """currency typo release_station return_card backup add_member treasury_key doctor_gate
     price toll_price parking_price vat kiosk_look name_car_park doctor_charger rename_site""",
-    "swap_outlets remove_car_park",
 )
 SLOW_ROUNDS = (
+    "swap_outlets remove_car_park",
     "restart seller_keys refund rename_member lost_card move_folder station_password",
     "idle_fee night_rate lower_supply time_zone parking_tariff_shape fewer_bays remove_toll_gate",
     "restart_with_flat_fee add_station add_meter station_tls close_outlet close_car_park",
