@@ -54,9 +54,11 @@ def check_second_toll(owner):
 
 def test_site_stops_if_its_data_is_replaced_with_a_copy_and_loses_no_sale(owner):
     data = owner.folder / "data"
+    copy = owner.folder.with_name("copy")
+    subprocess.run(["cp", "-a", data, copy], check=False)  # A temporary file may vanish meanwhile.
     old = data.rename(owner.folder.with_name("old"))
-    subprocess.run(["cp", "-a", old, data], check=True)
-    shutil.rmtree(old)
+    copy.rename(data)
+    shutil.rmtree(old, ignore_errors=True)  # The site may be closing its files already.
 
     assert owner.process.wait(END_S) == 3
     assert re.search(r"was (replaced|deleted or moved) while this program used it", owner.said)
