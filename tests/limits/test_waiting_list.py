@@ -33,6 +33,16 @@ async def test_full_waiting_list_does_not_block_a_buyer_that_is_not_on_it(town, 
         assert await charges(anna)
 
 
+async def test_car_that_has_an_offer_is_not_counted_as_waiting(town):
+    async with street(town, SITE) as (shop, _, strangers):
+        first = await strangers.offered(key_of("ben"), QUEUES)
+        assert (first.offer is not None, shop.desk.queue_length) == (True, 0)
+
+        await first.accept()
+        assert (await strangers.offered(key(1), QUEUES)).offer is None
+        assert shop.desk.queue_length == 1
+
+
 async def test_unresponsive_waiting_car_holds_a_free_outlet_only_until_its_turn_expires(town):
     async with street(town, SITE) as (_, _, strangers):
         await free_outlet_behind(town, strangers, [1])

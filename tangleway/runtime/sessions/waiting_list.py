@@ -69,6 +69,11 @@ class WaitingList:
     def __contains__(self, buyer: bytes) -> bool:
         return buyer in self._waiters
 
+    @property
+    def queue_length(self) -> int:
+        """The number of cars that wait for their turn; one that compares offers has it already."""
+        return sum(not each.has_turn for each in self._waiters.values())
+
     def calls_before(self, buyer: bytes) -> list[Cfp]:
         """Return the requests of the cars that have waited longer than a buyer."""
         ahead = itertools.takewhile(lambda each: each != buyer, self._waiters)

@@ -160,8 +160,8 @@ class SellerSessions:
 
     @property
     def queue_length(self) -> int:
-        """The number of cars on the waiting list."""
-        return len(self._offers.waiting_list)
+        """The number of cars that wait for a free place."""
+        return self._offers.waiting_list.queue_length
 
     async def run(self) -> None:
         """Continue dialogues that were interrupted, then serve until cancelled.
