@@ -5,6 +5,8 @@ is no timer or task, so it changes the order of nothing.
 """
 
 import math
+from collections.abc import Callable
+from functools import partial
 from typing import Protocol
 
 from scenarios.simulation.changes import Changes
@@ -13,6 +15,10 @@ from scenarios.simulation.world import World
 
 ROUNDING_S = 1e-6
 """How far a mark is behind its time, so that it also follows timers that were rounded up. [s]"""
+
+STOPS_PER_S = 100
+"""At how many times in a simulated second a run can stop before its goal. A site reads all its
+meters within one second, which is too much work between two keys of a dashboard."""
 
 
 class RegularReader(Protocol):
@@ -31,7 +37,8 @@ class Marks:
     def __init__(self, world: World, changes: Changes) -> None:
         self._world = world
         self._changes = changes
-        self._goal_s = math.inf
+        self.goal_s = math.inf
+        """Where the loop stops. [simulated s]"""
         self._mark_s = math.inf
         self.readers: list[RegularReader] = []
         self.has_arrived = False
@@ -39,20 +46,33 @@ class Marks:
         world.loop.on_mark = self._reach
         changes.on_plan_changed = self._move
 
-    def aim_at(self, goal_s: float) -> None:
-        """Let the loop stop after everything up to a time. [simulated s]"""
-        self._goal_s = goal_s
+    def aim_at(self, goal_s: float, *, is_enough: Callable[[], bool] | None = None) -> None:
+        """Let the loop stop after everything up to a time. [simulated s]
+
+        Args:
+            is_enough: Is asked whenever time passes. Once it returns True, the goal is the next
+                possible stop at the latest.
+        """
+        self.goal_s = goal_s
         self.has_arrived = False
+        shorten = None if is_enough is None else partial(self._shorten, is_enough)
+        self._world.loop.before_time_passes = shorten
         self._move()
 
     def remove(self) -> None:
         """Let the loop run without marks from now on."""
         self._changes.on_plan_changed = lambda: None
+        self._world.loop.before_time_passes = None
         self._world.loop.mark_s = math.inf
+
+    def _shorten(self, is_enough: Callable[[], bool]) -> None:
+        if is_enough():
+            now_s = (self._world.loop.time() - LEAD_S) * self._world.scenario.speed
+            self.aim_at(min(self.goal_s, (math.floor(now_s * STOPS_PER_S) + 1) / STOPS_PER_S))
 
     def _move(self) -> None:
         loop = self._world.loop
-        self._mark_s = min(self._goal_s, self._changes.next_s)
+        self._mark_s = min(self.goal_s, self._changes.next_s)
         for reader in self.readers:
             self._mark_s = min(self._mark_s, reader.next_s)
         loop.mark_s = LEAD_S + self._mark_s / self._world.scenario.speed + ROUNDING_S
@@ -65,7 +85,7 @@ class Marks:
         if changes.is_idle:
             # All cars are done, and no change is planned, so time does not advance. The simulation
             # ends, unless the goal is before `lasts_s`: then the script may still add cars.
-            if self._goal_s >= (self._world.scenario.lasts_s or 0):
+            if self.goal_s >= (self._world.scenario.lasts_s or 0):
                 changes.end_waiting(have_cars_joined=False)
             else:
                 self._arrive()

@@ -32,6 +32,8 @@ TIME_ACTIONS = frozenset({"step", "ask_time", "next_sale", "next_mark"})
 
 PLAYS_AGAIN = "This changes the past, so the day is played again up to {time}. Later changes stay."
 
+APPLIES_LATER = "The town is still on its way to {time}. The change applies at that time."
+
 
 class SteeringApp(ViewApp):
     """The part of the app for presenting a town."""
@@ -152,8 +154,11 @@ class SteeringApp(ViewApp):
             self.notify(str(error), markup=False)
             return
         warning = ""
-        if self.playback and (timeline := self.playback.timeline).now_s < timeline.known_s:
-            warning = PLAYS_AGAIN.format(time=timeline.clock.text(timeline.now_s))
+        if self.playback is not None:
+            timeline = self.playback.timeline
+            if timeline.goal_s != timeline.known_s:
+                text = PLAYS_AGAIN if timeline.goal_s < timeline.known_s else APPLIES_LATER
+                warning = text.format(time=timeline.clock.text(timeline.goal_s))
         await self._open(form, warning=warning)
 
     async def action_save(self) -> None:

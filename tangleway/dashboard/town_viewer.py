@@ -44,8 +44,8 @@ TURN_S = 0.001
 KEY_S = 0.15
 """The longest that a busy town rests after a key, so that the answer is painted first. [real s]"""
 
-STRIDE_S = (1.0, 15.0)
-"""The least and the most that the town runs between two looks at the real clock. [simulated s]"""
+PAST_STRIDE_S = 15.0
+"""How far the past is played between two looks at the real clock. [simulated s]"""
 
 SAME_S = 1e-3
 """Times that are closer together are the same. [simulated s]"""
@@ -110,8 +110,8 @@ class SteppedTown(Protocol):
     def watch(self) -> TownRecord:
         """Record the town. To record its past, it may go back to its beginning."""
 
-    def run_until(self, time: float, /) -> None:
-        """Run up to a time, or to the end. [simulated s]"""
+    def run_slice(self, goal_s: float, *, is_enough: Callable[[], bool]) -> None:
+        """Run up to a time, or to the end; but stop soon after `is_enough` has returned True."""
 
     def change_at(self, at_s: float, keys: Mapping[str, object]) -> None:
         """Make a change; for one in the past, the town goes back to its beginning."""
@@ -162,7 +162,6 @@ class TownViewer:
         self._goal_s = town.time_s
         self._from_s = 0.0  # Where the way to the goal has begun.
         self._awaited: Literal["sale", "mark"] | None = None
-        self._stride_s = STRIDE_S[0]
         self._rests_until_s = 0.0
         self.is_behind = False
         """Whether the town computes all the time."""
@@ -202,7 +201,7 @@ class TownViewer:
         is_travelling = self._has_work and not self._is_playing
         end_s = town.time_s
         if not town.has_ended:
-            goal_s = self._goal_s if is_travelling and self._goal_s < math.inf else 0
+            goal_s = self._goal_s if self._has_destination else 0
             hours = (begins_s + max(town.time_s, goal_s)) // S_PER_HOUR + 1
             is_in_plan = max(town.time_s, goal_s) < self._plan.lasts_s
             end_s = self._plan.lasts_s if is_in_plan else hours * S_PER_HOUR - begins_s
@@ -302,9 +301,14 @@ class TownViewer:
         return ""
 
     async def change(self, row: Mapping[str, object]) -> None:
-        """Make a change at the time that is shown; see `Steering`."""
-        at_s = math.ceil(self._now_s)
-        was_past = self._past is not None
+        """Make a change at the time that is shown, or is being computed; see `Steering`."""
+        goal_s = self._goal_s if self._has_destination else self._now_s
+        while self._has_destination and self._goal_s == goal_s:
+            self._play_slice(until_s=monotonic_s(self._clock) + SLICE_S)
+            await self._until_screen_is_idle()
+
+        at_s = math.ceil(goal_s)
+        was_past = self._past is not None or at_s < self._town.time_s
         self._leave_past()  # A new start replaces the recording's file.
         try:
             self._town.change_at(at_s, row)
@@ -362,6 +366,11 @@ class TownViewer:
         can_go_on = self._past is not None or not self._town.has_ended
         return can_go_on and self._now_s < self._goal_s - SAME_S
 
+    @property
+    def _has_destination(self) -> bool:
+        """Whether the town is on its way to a certain time, at which it will pause."""
+        return self._has_work and not self._is_playing and self._goal_s < math.inf
+
     def _follow_town(self) -> None:
         """Read a town that has been changed, or has started again."""
         self._record = self._town.watch()
@@ -371,13 +380,13 @@ class TownViewer:
         self._day_clock = DayClock.of(self._present.run, now_us=self._present.now_us)
 
     def _play_slice(self, *, until_s: float) -> None:
-        """Move towards the goal until a real time, in longer strides while little happens. [s]"""
+        """Move towards the goal until a real time. [s]"""
         had_work = self._has_work
-        shortest_s, longest_s = STRIDE_S
-        while self._has_work and (began_s := monotonic_s(self._clock)) < until_s:
-            self._move_to(min(self._goal_s, self._now_s + self._stride_s))
-            factor = 2 if monotonic_s(self._clock) - began_s < SLICE_S / 3 else 1 / 3
-            self._stride_s = max(shortest_s, min(longest_s, self._stride_s * factor))
+        while self._has_work and monotonic_s(self._clock) < until_s:
+            if self._past is None:
+                self._compute(until_s=until_s)
+            else:
+                self._show(min(self._goal_s, self._past_s + PAST_STRIDE_S, self._town.time_s))
         self.is_behind = self._has_work
 
         has_arrived = had_work and not (self._is_playing or self._has_work)
@@ -392,24 +401,30 @@ class TownViewer:
             self.tick()
             self.on_arrival()
 
-    def _move_to(self, time_s: float) -> None:
-        if self._past is not None:
-            self._show(min(time_s, self._town.time_s))
-            return
+    def _compute(self, *, until_s: float) -> None:
+        """Run the town until a real time, its goal, its next change, or the awaited event. [s]"""
         sale = self._record.latest_sale
         marks = self._present.figures.marks[-1:]
+
+        def awaited_notice() -> Notice | None:
+            latest = self._record.latest_sale
+            if self._awaited == "sale" and latest is not None and latest is not sale:
+                return sale_notice(latest, self._present, self._day_clock)
+            if self._awaited == "mark" and self._present.figures.marks[-1:] != marks:
+                return mark_notice(self._present.figures.marks[-1], self._day_clock)
+            return None
+
+        def is_enough() -> bool:
+            return monotonic_s(self._clock) >= until_s or awaited_notice() is not None
+
         changes_s = (at_s for at_s, _, _ in self._plan.changes if at_s > self._town.time_s)
         try:
-            self._town.run_until(min((time_s, *changes_s)))
+            self._town.run_slice(min((self._goal_s, *changes_s)), is_enough=is_enough)
         except Exception:  # An error that ends the town is part of its result.
             if not self._town.has_ended:
                 raise
-
-        latest = self._record.latest_sale
-        if self._awaited == "sale" and latest is not None and latest is not sale:
-            self._stop_at(sale_notice(latest, self._present, self._day_clock))
-        elif self._awaited == "mark" and self._present.figures.marks[-1:] != marks:
-            self._stop_at(mark_notice(self._present.figures.marks[-1], self._day_clock))
+        if notice := awaited_notice():
+            self._stop_at(notice)
 
     def _run_to(self, event: Literal["sale", "mark"]) -> None:
         if self._town.has_ended:
