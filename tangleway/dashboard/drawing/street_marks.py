@@ -21,6 +21,9 @@ ASCII_LINES = "-\\|/"
 STEEPNESS_MIN = 2.5
 """A street that is this many times as high as wide is named from top to bottom."""
 
+UPRIGHT_SHARE = 0.4
+"""A name from top to bottom takes at most this share of the rows; a longer one is not legible."""
+
 NAME_TRIES = 12
 """At how many places along a street its name is tried."""
 
@@ -69,7 +72,7 @@ def name_places(
         high = sum(ROW_COLUMNS * abs(end[0] - begin[0]) for begin, end in parts)
         wide = sum(abs(end[1] - begin[1]) for begin, end in parts)
         is_upright = high > STEEPNESS_MIN * wide
-        if is_upright and high < ROW_COLUMNS * len(name):
+        if is_upright and len(name) > min(high / ROW_COLUMNS, UPRIGHT_SHARE * frame.rows):
             continue
         cells = sorted({cell for begin, end in parts for cell in _steps(begin, end)})
         middle = (fmean(row for row, _ in cells), fmean(column for _, column in cells))

@@ -255,7 +255,11 @@ class Motion:
             track = self._stationary_track(position, now_us)
             self._tracks[name] = track
         elif track.reported != position:
-            track = self._next_track(track, position, now_us)
+            track = (
+                self._stationary_track(position, now_us)
+                if is_paused
+                else self._next_track(track, position, now_us)
+            )
             self._tracks[name] = track
         if is_paused:
             track.begin = track.target

@@ -2,6 +2,7 @@
 
 import math
 import random
+import re
 
 import pytest
 
@@ -66,6 +67,22 @@ def test_map_has_street_names_and_a_sellers_present_price():
 
     take(model, news(1, "mill", "seller", outlets={"1": "free"}, conditions={"price": 680_000}))
     assert "⌁1 0.68 mill" in drawn(model, picture)[0]
+
+
+def test_labels_on_a_small_map_are_whole_and_no_road_shows_through_them():
+    model = district()
+    outlets = {str(number): "free" if number < 5 else "occupied" for number in range(12)}
+    for name, position in (("west", (400, 900)), ("east", (800, 900)), ("north", (600, 1100))):
+        take(model, advert(name, "charger", position))
+        take(model, news(0, name, "seller", outlets=outlets, conditions={"price": 340_000}))
+    take(model, driving(0, "commuter-birch-4", (600, 900)))
+
+    small = drawn(model, size=(44, 9), followed="commuter-birch-4")[0]
+    large = drawn(model, size=(80, 18))[0]
+
+    assert "commuter-birch-4" in small
+    for screen in (small, large):
+        assert len(re.findall(r"⌁5 0\.34(?!\S)", screen)) == 3, screen
 
 
 def test_road_and_its_car_follow_the_roads_bends():
@@ -144,6 +161,11 @@ async def test_z_zooms_and_arrows_then_move_the_map_within_the_town():
         assert await settled_picture(pilot) == whole
         await pilot.press("Z")
         assert "shows the whole town" in await settled_picture(pilot)
+
+        app.pane.point_at("ben")
+        for key, name in (("k", "mill"), ("j", "ben"), ("h", "anna"), ("l", "ben")):
+            await pilot.press(key)
+            assert city.chosen == name, key
 
 
 @pytest.mark.heavy
