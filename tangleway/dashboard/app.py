@@ -227,7 +227,7 @@ class DashboardApp(SteeringApp):
             yield ChartsPane(self)
         yield FindLine(self)
         yield TimelineBar()
-        yield KeyLine(self._listed_keys, lambda: self.spare_keys)
+        yield KeyLine(self._listed_keys, lambda: self.spare_keys, self._renamed_keys)
 
     def _new_overview(self) -> Pane:
         """Return the first screen that fits what is watched."""
@@ -440,7 +440,9 @@ class DashboardApp(SteeringApp):
 
     def action_tamper(self) -> None:
         """Show which checks a forged copy of the selected transaction fails."""
-        if self.screen_stack[0].query_one(TanglePane).forge(self.pane.subject):
+        # The overview follows a purchase by itself, so that is no selection.
+        subject = "" if isinstance(self.pane, OverviewPane) else self.pane.subject
+        if self.screen_stack[0].query_one(TanglePane).forge(subject):
             self.action_go(TanglePane.NAME)
         elif self.viewer.shown.ledger.is_restricted:
             self.notify("this ledger shows its transactions only to their parties and its auditors")
@@ -491,6 +493,9 @@ class DashboardApp(SteeringApp):
             if is_at_site or isinstance(self.focused, AlertList):
                 return self.pane.listed_keys
         return {}
+
+    def _renamed_keys(self) -> dict[str, str]:
+        return {"space": "Play"} if "PAUSED" in self.viewer.playback_state else {}
 
     def _update_frame(self) -> None:
         """Update the lines above and below the screens."""

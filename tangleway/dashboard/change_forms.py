@@ -13,7 +13,7 @@ from ledger_core.units import W_PER_KW
 from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.drawing.figure_rows import CAR_PARK, CHARGER, price_text, price_unit
 from tangleway.dashboard.model import LEDGER, SILENT, Model, ShownAgent
-from tangleway.dashboard.model.amounts import exact
+from tangleway.dashboard.model.amounts import exact, money_unit
 from tangleway.dashboard.screens.form import Form, FormChoice, FormField
 from tangleway.dashboard.steering import Steering
 from tangleway.negotiation import SELLERS
@@ -42,8 +42,10 @@ class ChangeForms:
         """Return the form for a new list price."""
 
         async def send(name: str, values: Values) -> str:
-            await self._change({"set": name, "price": values["price"].replace(",", ".")})
-            return f"{name} now asks {values['price']} per {price_unit(self._role(name))}"
+            typed = values["price"].replace(",", ".")
+            await self._change({"set": name, "price": typed})
+            asked = f"{typed} {money_unit()}" if typed[-1:].isdigit() else typed
+            return f"{name} now asks {asked} per {price_unit(self._role(name))}"
 
         choices = self._choices(
             CHANGEABLE,

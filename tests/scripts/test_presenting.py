@@ -1,7 +1,6 @@
 """The keys of a talk, on a watched town and on its recording, and the screen of its figures."""
 
 import json
-import math
 from collections import Counter
 from contextlib import asynccontextmanager
 
@@ -163,6 +162,7 @@ async def test_space_plays_the_past_up_to_the_present_and_on_and_a_form_holds_th
         await talk.press()
         await talk.press(",", ",", ")", "space")
         await until(lambda: town.time_s > 5 * 60)
+        await talk.shows("space Pause")
         await talk.press("p")
         held_s = town.time_s
         await talk.press("down", "up", "down")
@@ -171,6 +171,7 @@ async def test_space_plays_the_past_up_to_the_present_and_on_and_a_form_holds_th
         await until(lambda: town.time_s > held_s)
         await talk.press("space")
         await talk.shows("PAUSED")
+        await talk.shows("space Play")
     assert "change" not in town.scenario
 
 
@@ -184,6 +185,7 @@ async def test_each_form_adds_its_row_and_the_saved_file_repeats_the_town(
         await talk.shows("yard 0.90 €/kWh")
         await talk.shows("New price 0.30")
         await talk.fill(*"0,60")
+        assert talk.notice == "mill now asks 0.60 € per kWh"
         await talk.fill("w", *"7")
         await talk.fill("c", "down")
         await talk.press("c")
@@ -284,8 +286,13 @@ async def test_load_on_the_screen_and_in_its_export_equals_the_results_power(day
     hour, peak_kw = total_kw.most_common(1)[0]
 
     async with replayed(path, state=tmp_path) as talk:
-        talk.viewer.seek(math.inf)
-        await talk.press("8", "e")
+        talk.viewer.go_to(8 * 3_600 + 19 * 60)
+        await talk.press("8")
+        [anna] = [each for each in talk.viewer.shown.under_way() if each.seller == "mill"]
+        await talk.shows(f"{anna.billed / 1e6:.2f} pending")
+        assert anna.billed > 0 == talk.viewer.shown.agents["mill"].earned
+
+        await talk.press("ctrl+end", "e")
         await talk.shows(f"peak {kw_text(1_000 * peak_kw)} kW at 08:{hour % 1 * 60:02.0f}")
         await talk.shows(f"Revenue {sum(sale['paid'] for sale in run.sales):.2f}")
         await talk.press("down", "down")
@@ -303,10 +310,11 @@ async def test_load_on_the_screen_and_in_its_export_equals_the_results_power(day
 
 @pytest.mark.parametrize("is_ascii", [False, True], ids=["unicode", "ascii"])
 async def test_charts_timeline_and_forms_fit_each_terminal(town, is_ascii):
+    town.watch()
+    town.run_until("08:25")
+    town.set("mill", price="0.60")
     async with watched(town, ascii=is_ascii) as talk:
-        await talk.fill("8", "g", *"8:25")
-        await talk.fill("p", *"0.60")
-        await talk.press(",")
+        await talk.press("8", ",")
         for size in ((80, 24), (120, 36), (200, 50)):
             await talk.pilot.resize_terminal(*size)
             talk.app.update_view()
@@ -317,7 +325,8 @@ async def test_charts_timeline_and_forms_fit_each_terminal(town, is_ascii):
                     assert max(map(len, part.text().splitlines())) <= part.size.width, part
             pictures = [picture(talk.app)]
 
-            for key in "gpwcX+s":
+            # A form is the same in each terminal, and the one for cars is the largest.
+            for key in "gpwcX+s" if size == (80, 24) else "+":
                 await talk.press(key)
                 await talk.shows("Esc cancels")
                 form = talk.app.screen.query_one("#form")
@@ -329,11 +338,11 @@ async def test_charts_timeline_and_forms_fit_each_terminal(town, is_ascii):
 
 
 async def test_failed_node_is_described_in_the_towns_own_time(town):
+    town.watch()
     town.run_until("08:10")
+    town.fail("node", for_s="20 min")
+    town.step("10 min")
     async with watched(town, size=(120, 36)) as talk:
-        await talk.press()
-        await talk.fill("X")
-        await talk.press("}")
         await talk.shows("ledger offline for 10 min")
         await talk.shows("the node does not answer: it is switched off")
         await talk.press("4")

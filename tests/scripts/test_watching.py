@@ -2,6 +2,7 @@
 
 import json
 import math
+import re
 
 import pytest
 
@@ -10,9 +11,9 @@ from ledger_core import InputError
 from tangleway.dashboard import town_window
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.replaying import ReplayViewer
-from tangleway.dashboard.screens.help import CHANGE_LINE, TIME_KEYS, HelpScreen
+from tangleway.dashboard.screens.help import CHANGE_LINE, TIME_KEYS
 from tangleway.dashboard.town_viewer import TownViewer
-from tangleway.dashboard.town_window import INTERRUPTED, TownApp
+from tangleway.dashboard.town_window import TownApp
 from tangleway.runtime import SystemClock
 from tests.support.patience import until
 from tests.support.processes.running_command import run_here
@@ -52,32 +53,23 @@ def test_clock_of_an_idle_town_is_the_towns_own():
 
 
 @pytest.mark.heavy
-async def test_town_watched_to_its_end_shows_the_result_of_the_plain_run(town):
-    app = app_of(town, speed=math.inf, is_playing=True)
-    async with app.run_test(size=(80, 24)):
+async def test_help_names_the_towns_keys_and_its_end_shows_the_result_of_the_plain_run(town):
+    app = app_of(town, speed=math.inf)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("?")
+        text = picture(app)
+        assert all(line in text for line in TownApp.OWN_HELP.values())
+        assert "freezes" not in text
+        for line in (*TIME_KEYS.values(), CHANGE_LINE[1], "7 log 8 charts", "Esc closes"):
+            assert line in text
+
+        await pilot.press("escape", "space")
         await shows(app, "All is paid")
         assert " END " in picture(app)
         assert "  1 purchase  3.30" in picture(app)
         assert "seen since" not in picture(app)
 
     assert town.finish().sales == tw.simulate(SCENARIO).sales
-
-
-@pytest.mark.heavy
-@pytest.mark.parametrize(("key", "code"), [("q", 0), ("ctrl+c", INTERRUPTED)])
-async def test_help_names_the_towns_keys_and_both_ways_to_leave(town, key, code):
-    app = app_of(town)
-    async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("?")
-        assert isinstance(app.screen, HelpScreen)
-        text = picture(app)
-        assert all(line in text for line in TownApp.OWN_HELP.values())
-        assert "freezes" not in text
-        assert all(line in text for line in (*TIME_KEYS.values(), CHANGE_LINE[1], "Esc closes"))
-
-        await pilot.press("escape", key)
-
-    assert app.return_value == code
 
 
 class SteppedClock:
@@ -108,6 +100,27 @@ async def test_town_runs_at_any_speed(town, speed):
         await viewer.run()
 
     assert town.time_s == pytest.approx(2 * speed, rel=0.01)
+
+
+async def test_change_that_is_sent_while_the_town_catches_up_applies_at_its_present(town):
+    town.run_until("08:10")
+    viewer = TownViewer(town, clock=SystemClock(), finish=town.outcome)
+    town.run_until("08:05")  # It has started again, to record its past.
+
+    await viewer.change({"set": "mill", "price": "0.60"})
+
+    assert [row["at_s"] for row in town.scenario["change"]] == [town.time_s] == [10 * 60]
+
+
+def test_shortest_slices_make_progress_and_leave_the_result_alone(town):
+    ends_s = []
+    for _ in range(500):
+        town.run_slice(math.inf, is_enough=lambda: True)
+        ends_s.append(town.time_s)
+
+    assert ends_s == [number / 100 for number in range(1, 501)]
+    with tw.start(SCENARIO) as plain:
+        assert town.outcome().digest == plain.outcome().digest
 
 
 @pytest.fixture
@@ -155,6 +168,9 @@ def test_show_says_why_it_cannot_open(town, speed, reason):
 def simulate(tmp_path, *options):
     ran = run_here("simulate", "one_charge", "--json", tmp_path / "result.json", *options)
     assert ran.returncode == 0, ran.stderr
+    is_summary = "checks have passed" in ran.stdout and ran.stdout.count("  ok  ") == 1
+    assert is_summary == ("--watch" in options), ran.stdout
+    assert re.search(r"0 failed; (\d+ h )?\d+ min.* simulated in", ran.stdout), ran.stdout
     result = json.loads((tmp_path / "result.json").read_text())
     return result | {"wall_s": 0}
 

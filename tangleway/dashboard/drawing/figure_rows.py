@@ -1,5 +1,6 @@
 """The figures of each seller and of the whole town, as rows with their history."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from statistics import fmean
 from typing import NamedTuple, TypeVar
@@ -34,6 +35,8 @@ class FigureRow(NamedTuple):
     places: int
     now: QuarterFigures
     quarters: Mapping[int, QuarterFigures]
+    pending: int
+    """The cost of the open sales so far, which is not revenue yet. [base units]"""
 
 
 def price_unit(role: str) -> str:
@@ -52,8 +55,11 @@ def price_text(amount: int | None, role: str, *, has_currency: bool = False) -> 
 
 def figure_rows(model: Model) -> list[FigureRow]:
     """Return the whole town, the sites under a shared limit, and each seller."""
+    pending = Counter[str]()
+    for session in model.under_way():
+        pending[session.seller] += session.cost
     sellers = [
-        _seller_row(model, agent)
+        _seller_row(model, agent, pending=pending[agent.name])
         for agent in model.agents.values()
         if "seller" in agent.news or agent.name in model.figures.sellers
     ]
@@ -82,7 +88,7 @@ def figure_rows(model: Model) -> list[FigureRow]:
     return [town, grid, *sellers]
 
 
-def _seller_row(model: Model, agent: ShownAgent) -> FigureRow:
+def _seller_row(model: Model, agent: ShownAgent, *, pending: int) -> FigureRow:
     now = present_figures(agent, model.run)
     state = "closed" if agent.is_closed else ""
     if model.is_away(agent):
@@ -91,7 +97,7 @@ def _seller_row(model: Model, agent: ShownAgent) -> FigureRow:
     roles = [*SELLERS, agent.role]
     quarters = model.figures.sellers.get(agent.name, {})
     rank = 2 + roles.index(agent.role)
-    return FigureRow(agent.name, rank, agent.role, state, agent.places, now, quarters)
+    return FigureRow(agent.name, rank, agent.role, state, agent.places, now, quarters, pending)
 
 
 def _sum_row(name: str, rank: int, parts: Sequence[FigureRow]) -> FigureRow:
@@ -102,7 +108,8 @@ def _sum_row(name: str, rank: int, parts: Sequence[FigureRow]) -> FigureRow:
     is_priced = [each.role == role for each in parts]
     quarters = {at: _added(it, is_priced) for at, it in zip(numbers, histories, strict=True)}
     now = _added([each.now for each in parts], is_priced)
-    return FigureRow(name, rank, role, "", sum(each.places for each in parts), now, quarters)
+    places = sum(each.places for each in parts)
+    return FigureRow(name, rank, role, "", places, now, quarters, sum(it.pending for it in parts))
 
 
 def _history(row: FigureRow, numbers: Iterable[int]) -> Iterator[QuarterFigures]:

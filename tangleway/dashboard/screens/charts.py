@@ -25,8 +25,9 @@ from tangleway.dashboard.drawing.figure_rows import (
     price_text,
     price_unit,
 )
+from tangleway.dashboard.drawing.mark_lines import mark_lines
 from tangleway.dashboard.drawing.paragraphs import paragraph
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
+from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable
 from tangleway.dashboard.drawing.timeline import MARKS, TimeAxis
 from tangleway.dashboard.export import View, view_of
@@ -45,6 +46,8 @@ TABLE_SHARE = 0.33
 """The most of the screen's height that the list of sellers takes."""
 
 GAUGE_COLUMNS = 8
+
+SPARKLINE_COLUMNS_MIN = 7
 
 LOAD_TITLES = {ALL: "Load of all sites", GRID: "Load under the shared limit"}
 
@@ -194,7 +197,8 @@ class ChartsPane(Pane):
         )
         for name, title, notes, new_chart in charts:
             frame = self._frames[name]
-            frame.label(title, *map(self.signs.plain, notes))
+            foot = _pending_line(row) if name == "revenue" else ()
+            frame.label(title, *map(self.signs.plain, notes), foot=foot)
             if (values := _series(row, name)) or notes:
                 self._draw(frame, new_chart(values=values), row)
             else:
@@ -217,19 +221,15 @@ class ChartsPane(Pane):
     def _show_marks(self) -> None:
         frame = self._frames["marks"]
         columns, rows = frame.size
-        clock = self._period.clock
         frame.label("Changes and faults")
-        marks = sorted(self._marks, key=lambda each: each.at_us)
-        past = sum(each.at_us <= self.model.now_us for each in marks)
-        first = max(0, min(past - rows + 1, len(marks) - rows))
-        lines: list[Line] = [
-            (
-                Span(f"{clock.text(clock.time_s(mark.at_us))} ", Tone.DIM),
-                Span(f"{self.signs.of(MARKS[mark.kind])} ", MARKS[mark.kind].tone),
-                Span(cut(mark.text, columns - 8), Tone.PLAIN if index < past else Tone.DIM),
-            )
-            for index, mark in enumerate(marks[first : first + rows], first)
-        ]
+        lines = mark_lines(
+            self._marks,
+            self._period.clock,
+            self.signs,
+            now_us=self.model.now_us,
+            columns=columns,
+            rows=rows,
+        )
         frame.show(lines or [(Span("None so far.", Tone.DIM),)])
 
     def _columns(self) -> Iterator[Column[FigureRow]]:
@@ -257,9 +257,17 @@ class ChartsPane(Pane):
                 rank=rank,
             )
         yield Column(
+            name="pending",
+            width=8,
+            text=partial(_figure_text, "revenue", lambda row: tokens(row.pending)),
+            key=lambda row: row.pending,
+            right=True,
+            rank=1,
+        )
+        yield Column(
             name="day",
             head="use",
-            width=GAUGE_COLUMNS + 8,
+            width=GAUGE_COLUMNS,
             text=lambda _: "",
             draw=self._usage,
             grows=True,
@@ -267,7 +275,7 @@ class ChartsPane(Pane):
         )
 
     def _usage(self, row: FigureRow, columns: int) -> Line:
-        """Return a gauge of the load or the places in use, and a small chart of it."""
+        """Return a gauge of the load or the places in use, and a small chart if it fits."""
         now = row.now
         used, whole = (now.power_w, now.limit_w) if now.limit_w else (now.taken, row.places)
         tone = Tone.WARN if whole and (used or 0) >= 0.95 * whole else Tone.OK
@@ -276,14 +284,22 @@ class ChartsPane(Pane):
             bar = gauge(
                 max(0, used or 0), whole, columns=GAUGE_COLUMNS, signs=self.signs, tone=tone
             )
+        axis = self._period._replace(columns=columns - GAUGE_COLUMNS - 1)
+        if axis.columns < SPARKLINE_COLUMNS_MIN:
+            return bar
         values = _series(row, "power_w") or _series(row, "taken") or _series(row, "queue")
-        axis = self._period._replace(columns=max(0, columns - GAUGE_COLUMNS - 1))
         return (*bar, Span(f" {sparkline(values, axis, self.signs)}", Tone.BAR))
 
 
 def _series(row: FigureRow, figure: str) -> dict[int, float]:
     values = ((number, getattr(each, figure)) for number, each in row.quarters.items())
     return {number: value for number, value in values if value is not None}
+
+
+def _pending_line(row: FigureRow) -> Line:
+    if not row.pending or row.now.revenue is None:
+        return ()
+    return Span(tokens(row.pending), Tone.STRONG), Span(" pending", Tone.DIM)
 
 
 def _name_tone(row: FigureRow) -> Tone:

@@ -14,7 +14,7 @@ from tangleway.dashboard.widgets.painted import Painted
 from tangleway.negotiation import SELLERS
 
 KEYS = (
-    ("Screens", "1 overview 2 agents 3 sessions 4 tangle 5 ledger 6 map 7 log"),
+    ("Screens", "1 overview 2 agents 3 sessions 4 tangle 5 ledger 6 map 7 log 8 charts"),
     ("Move", "arrows h j k l PgUp PgDn Home End   Tab next table   click a row"),
     ("Pages", "Enter opens the selected item, Esc goes back but does not quit"),
     ("Tangle", "arrows select   End newest   v only the table   T forge a copy"),

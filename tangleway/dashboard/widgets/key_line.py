@@ -22,14 +22,19 @@ class KeyLine(Painted):
     Args:
         listed: Returns the visible screen's own choice of keys, if it has one.
         spare: Returns further keys by importance, which are shown if there is room.
+        renamed: Returns the names of the keys whose effect is not the usual one now.
     """
 
     def __init__(
-        self, listed: Callable[[], dict[str, str]], spare: Callable[[], dict[str, str]]
+        self,
+        listed: Callable[[], dict[str, str]],
+        spare: Callable[[], dict[str, str]],
+        renamed: Callable[[], dict[str, str]],
     ) -> None:
         super().__init__(id="keys")
         self._listed = listed
         self._spare = spare
+        self._renamed = renamed
         self._keys: list[tuple[int, str]] = []
         """The shown keys, each with the column after its text."""
 
@@ -66,7 +71,8 @@ class KeyLine(Painted):
 
     def _label(self, binding: Binding) -> Line:
         key = "Enter" if binding.key == "enter" else self.app.get_key_display(binding)
-        return Span(f" {key}", Tone.MARK), Span(f" {binding.description} ")
+        name = self._renamed().get(binding.key, binding.description)
+        return Span(f" {key}", Tone.MARK), Span(f" {name} ")
 
     def on_click(self, event: events.Click) -> None:
         """Press the key that was clicked."""

@@ -12,6 +12,7 @@ from tangleway.dashboard.app import PANES, DashboardApp
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.errors import ScreenError, ThemeError
 from tangleway.dashboard.model import Model, take
+from tangleway.dashboard.screens.charts import ChartsPane
 from tangleway.dashboard.screens.frame import Frame
 from tangleway.dashboard.screens.help import KEYS, HelpScreen, help_lines
 from tangleway.dashboard.widgets.city_map import CityMap
@@ -160,9 +161,9 @@ def test_every_key_binding_has_an_action_method() -> None:
 
 def test_help_lists_exactly_the_existing_screens_with_their_keys() -> None:
     [screens] = [text for name, text in KEYS if name == "Screens"]
-    for number, pane in enumerate(PANES, 1):
+    for number, pane in enumerate((*PANES, ChartsPane), 1):
         assert f"{number} {pane.NAME}" in screens
-    assert f"{len(PANES) + 1} " not in screens
+    assert f"{len(PANES) + 2} " not in screens
 
 
 @pytest.mark.heavy
@@ -224,7 +225,7 @@ async def test_help_begins_with_the_keys_of_the_present_screen() -> None:
         for key, subject in {"3": "Sessions", "4": "Tangle", "7": "Move", "9": "Alerts"}.items():
             await pilot.press(key, "question_mark")
             first = picture(app).partition("Keys of this screen")[2].splitlines()[1]
-            assert f"│ {subject} " in first
+            assert f"│{subject} " in first
             await pilot.press("escape")
 
 

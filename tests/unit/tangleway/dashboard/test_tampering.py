@@ -8,13 +8,13 @@ from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.drawing.forgery_lines import NOT_RECEIVED, forgery_lines, original_of
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.feeds.records import ReceivedEvent, observe
-from tangleway.dashboard.model import Model, tangle
+from tangleway.dashboard.model import Model, take, tangle
 from tangleway.dashboard.observed import read_line, write_line
 from tangleway.dashboard.tampering import NO_VALIDATORS, NOT_FINAL
 from tangleway.dashboard.widgets.tangle_view import TangleView
 from tangleway.node import AcceptedHeader, FinalHeader
 from tests.support.dashboard.page_text import text
-from tests.support.dashboard.received import at, began, model_of, records, refused
+from tests.support.dashboard.received import at, began, model_of, news, records, refused
 from tests.unit.tangleway.dashboard.still import StillViewer, is_ascii_screen, picture
 from tests.unit.tangleway.dashboard.still_site import settled_picture
 
@@ -154,6 +154,20 @@ async def test_key_t_takes_a_final_payment_with_children_and_ends_with_the_next_
         await pilot.press("left", "enter", "T")  # On the page of another transaction.
         assert app.pane.subject == IDS[2].hex()
         assert "forged copy" in await settled_picture(pilot)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(("start", "hold"), [("overview", 2), ("sessions", 6)])
+async def test_key_t_prefers_a_buried_payment_to_a_purchase_that_nobody_has_selected(start, hold):
+    model = seen(final_size=5)
+    sale = {"dialogue": "ab" * 16, "role": "seller", "service": "charge", "state": "delivering"}
+    take(model, news(9, "mill", "session", hold=IDS[hold].hex(), **sale))
+    app = DashboardApp(StillViewer(model), start=start)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        assert app.pane.subject == sale["dialogue"]
+        await pilot.press("T")
+        assert app.pane.subject == IDS[3].hex()
 
 
 @pytest.mark.heavy

@@ -2,11 +2,21 @@
 
 import pytest
 
+from ledger_core import Currency, using_currency
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.drawing.figure_rows import figure_rows
+from tangleway.dashboard.drawing.mark_lines import mark_lines
+from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import advance, take
-from tangleway.dashboard.model.figures import QUARTER_S, QUARTERS_KEPT, DayClock, TownFigures
+from tangleway.dashboard.model.figures import (
+    QUARTER_S,
+    QUARTERS_KEPT,
+    DayClock,
+    TimeMark,
+    TownFigures,
+)
 from tangleway.dashboard.playback import PlaybackPosition
+from tests.support.dashboard.page_text import text as text_of
 from tests.support.dashboard.received import BEGIN_US, at, model_of, news
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
@@ -48,6 +58,24 @@ async def test_real_town_has_charts_of_what_its_viewer_may_see_and_no_keys_for_c
     assert text.count("The seller does not") == 3
     assert notices[0] == "p does nothing here: ? lists the keys"
     assert "only a recording" in notices[1]
+
+
+def test_changes_around_the_present_are_listed_whole():
+    marks = [
+        TimeMark(minute * 60_000_000, "change", "", f"birch-kerb asks 0.{minute} € and closes")
+        for minute in (10, 20, 30, 40)
+    ]
+    now_us = marks[1].at_us
+
+    with using_currency(Currency("EUR")):
+        lines = mark_lines(marks, DayClock(0, 1), Signs(), now_us=now_us, columns=29, rows=5)
+
+    assert text_of(lines).splitlines() == [
+        "00:20 ◆ birch-kerb asks",
+        "  0.20 € and closes",
+        "00:30 ◆ birch-kerb asks",
+        "  0.30 € and closes",
+    ]
 
 
 def test_only_the_latest_two_days_are_kept():
