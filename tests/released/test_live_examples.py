@@ -205,7 +205,7 @@ def test_buyers_and_car_wash_of_the_last_release_trade_in_a_town(tmp_path, monke
             mill.until_outlet("1", "free")
             mill.do("site plug 2")
             with running(sys.executable, "trip.py") as car:
-                mill.until_outlet("2", r"charging .* 0\.\d*[1-9]")  # until some energy has flowed
+                mill.until_outlet("2", r"charging +\S+ +\S+ +(?!0\.0+ )\d")  # with some energy
                 mill.do("site unplug 2")  # Its 10 kWh would take an hour.
                 assert car.wait(RUN_S) == 0
         asyncio.run(send_reports())
