@@ -7,7 +7,7 @@ always get the same, so one counter of energy serves them all.
 import heapq
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from ledger_core.units import S_PER_HOUR
@@ -44,11 +44,12 @@ def ends_under_one_limit_s(needs: Mapping[str, CarNeed], limit_w: int) -> dict[s
     groups: dict[int, _Alike] = defaultdict(_Alike)
     ends_s: dict[str, float] = {}
     now_s = 0.0
+    cars = 0
 
     for at_s, leaves, name in sorted(moves):
         while now_s < at_s and groups:
-            shares = list(_shares_w(groups, limit_w))
-            step_s, full = min(_first_full(group, share_w, ends_s) for group, share_w in shares)
+            shares = _shares_w(groups, limit_w, cars)
+            step_s, full = min([_first_full(group, share_w, ends_s) for group, share_w in shares])
             for group, share_w in shares:
                 group.given_wh += share_w * min(step_s, at_s - now_s) / S_PER_HOUR
             if step_s > at_s - now_s:
@@ -56,27 +57,31 @@ def ends_under_one_limit_s(needs: Mapping[str, CarNeed], limit_w: int) -> dict[s
             now_s += step_s
             ends_s[full] = now_s
             _remove_one(groups, needs[full].power_w)
+            cars -= 1
 
         now_s = at_s
         need = needs[name]
         if not leaves:
             group = groups[need.power_w]
             group.count += 1
+            cars += 1
             heapq.heappush(group.full_at_wh, (group.given_wh + need.left_wh, name))
         elif name not in ends_s:
             ends_s[name] = at_s
             _remove_one(groups, need.power_w)
+            cars -= 1
     return ends_s
 
 
-def _shares_w(groups: Mapping[int, _Alike], limit_w: int) -> Iterator[tuple[_Alike, float]]:
+def _shares_w(groups: Mapping[int, _Alike], limit_w: int, cars: int) -> list[tuple[_Alike, float]]:
     left_w = float(limit_w)
-    cars = sum(group.count for group in groups.values())
+    shares = []
     for power_w, group in sorted(groups.items()):
         share_w = min(power_w, left_w / cars)
         left_w -= share_w * group.count
         cars -= group.count
-        yield group, share_w
+        shares.append((group, share_w))
+    return shares
 
 
 def _first_full(group: _Alike, share_w: float, ends_s: Mapping[str, float]) -> tuple[float, str]:

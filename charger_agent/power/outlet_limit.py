@@ -90,6 +90,11 @@ class OutletLimit:
         """The outlet's share of the site's power. [W]"""
         return self.claim.limit_w
 
+    @property
+    def is_share_sent(self) -> bool:
+        """Whether the latest limit is the outlet's whole share, confirmed or still on its way."""
+        return self.claim.limit_w == (self.confirmed_w if self.sending is None else self.pending_w)
+
     def device_limit_w(self, now_s: float) -> int:
         """Return the highest limit that may be valid in the device. [W]"""
         confirmed_w = self.confirmed_w or 0
