@@ -82,6 +82,8 @@ class OutletLimit:
     """How long the next limits last, if that is less than the site allows."""
     trim_w: int = 0
     """How much less than `confirmed_w` the device was asked for; see `OutletDraw.trim_w`. [W]"""
+    quiet_w: range = range(0)
+    """The shares that the outlet may get without a meter reading; see `QUIET_SHARE`. [W]"""
     silent_since_s: float | None = None
     """Since when its device has left limits unanswered. [simulated s]"""
 

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from charger_agent import DriverFaultedError, OutletSettings, SharedLimit
-from charger_agent.drivers import DriverNotes, MemoryNotes
-from charger_agent.power.power_sharing import FOLLOW_TIMEOUT_S, PowerSharing
+from charger_agent.drivers import Capability, DriverNotes, MemoryNotes
+from charger_agent.power.power_sharing import CROWD, FOLLOW_TIMEOUT_S, PowerSharing
 from charger_agent.power.power_state import PowerState
 from charger_agent.power.site_power import SitePower
 from charger_agent.power.wiring import SiteLimits
@@ -441,3 +441,84 @@ async def test_outlet_limits_expire_when_the_sites_booking_of_grid_capacity_ends
     await site.clock.advance(55)
     await site.share(a=20_000)
     assert site.devices["a"].valid_for_s == 10
+
+
+class CableDevice(Device):
+    """A device that reports news, and has a simulated cable if it declares one."""
+
+    is_quiet = True
+
+    def __init__(self, name: str, *, is_simulated: bool) -> None:
+        super().__init__(name, [])
+        self.capabilities = frozenset({Capability.CABLE} if is_simulated else ())
+        self.has_news = asyncio.Event()
+
+    def plug_in(self, demand_w: int) -> None:
+        """Do nothing."""
+
+    def unplug(self) -> None:
+        """Do nothing."""
+
+
+class CrowdedSite:
+    """Cars that ask for 11 kW, at a site that has 6 kW for each."""
+
+    def __init__(self, count: int, *, is_simulated: bool = True) -> None:
+        names = tuple(map(str, range(count)))
+        self.devices = {name: CableDevice(name, is_simulated=is_simulated) for name in names}
+        state = PowerState(self.devices)
+        for name in names:
+            state.claims[name].most_w = 11_000
+        self.sharing = PowerSharing(
+            self.devices,  # type: ignore[arg-type]
+            clock=ManualClock(),
+            state=state,
+            limits=SiteLimits(power=SharedLimit(power_w=count * 6_000, outlets=names)),
+            on_stuck=lambda: None,
+            valid_for_s=90,
+        )
+
+    async def is_woken_by(self, power_w: int) -> bool:
+        """Give each car a share, and return whether the first one's sale has news."""
+        self.devices["0"].has_news.clear()
+        await share(self.sharing, dict.fromkeys(self.devices, power_w))
+        return self.devices["0"].has_news.is_set()
+
+
+async def test_small_changes_at_a_crowded_simulated_site_reach_the_device_without_news() -> None:
+    crowd = CrowdedSite(CROWD)
+    assert await crowd.is_woken_by(5_000)
+    assert crowd.sharing.highest_unread_w("0") == 5_250
+    for power_w in (4_900, 4_750, 5_100, 5_250):
+        assert not await crowd.is_woken_by(power_w)
+        assert crowd.sharing.limit_w("0") == power_w
+
+    assert await crowd.is_woken_by(5_251)
+    assert await crowd.is_woken_by(0)
+    assert crowd.sharing.highest_unread_w("0") == 0
+
+
+@pytest.mark.parametrize(("count", "is_simulated"), [(CROWD - 1, True), (CROWD, False)])
+async def test_each_change_is_news_at_a_small_or_real_site(count: int, is_simulated: bool) -> None:
+    crowd = CrowdedSite(count, is_simulated=is_simulated)
+    assert await crowd.is_woken_by(5_000)
+    assert await crowd.is_woken_by(4_999)
+    assert crowd.sharing.highest_unread_w("0") == 4_999
+
+
+async def test_answers_to_a_common_rise_do_not_check_all_other_outlets_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    crowd = CrowdedSite(CROWD)
+    await crowd.is_woken_by(4_000)
+    checked: list[str] = []
+    send_if_due = crowd.sharing._send_if_due
+
+    def record(name: str) -> None:
+        checked.append(name)
+        send_if_due(name)
+
+    monkeypatch.setattr(crowd.sharing, "_send_if_due", record)
+    await crowd.is_woken_by(5_000)
+    assert sorted(checked) == sorted(crowd.devices)
+    assert {crowd.sharing.limit_w(name) for name in crowd.devices} == {5_000}
