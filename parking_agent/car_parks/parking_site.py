@@ -163,9 +163,10 @@ class ParkingSite:
         for parked, bay in zip(others, free, strict=False):
             bay.occupy(parked.stay)
 
-        unpaid = {parked.stay for parked in self.without_agreement}
-        for bay in bays.values():
-            if bay.dialogue in unpaid and self.access.has_car(bay.name):
+        seen = [bay for bay in bays.values() if self.access.has_car(bay.name)]
+        unpaid = {parked.stay for parked in self.without_agreement} if seen else set()
+        for bay in seen:
+            if bay.dialogue in unpaid:
                 bay.release(bay.dialogue)
 
     def start_task(self, work: Coroutine[object, object, None]) -> None:

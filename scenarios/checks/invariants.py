@@ -81,8 +81,9 @@ def paid_is_billed(evidence: RunEvidence) -> Finding:
     """Check that both sides have the same bill, its chunks add up, and it was paid."""
     settled = [side for side in evidence.sides if side.state is State.SETTLED]
     faults = [fault for side in settled for fault in bill_faults(side)]
+    cheats = evidence.cheats
     for sides in evidence.dialogues.values():
-        faults += side_faults(sides, evidence.cheats)
+        faults += side_faults(sides, cheats)
     total = sum(currency_in_use().round(side.paid) for side in settled if side.role is Role.SELLER)
     return finding_of(
         "paid_is_billed",
@@ -109,8 +110,9 @@ def delivery_within_one_slice(evidence: RunEvidence) -> Finding:
     faults = [fault for side in checked for fault in delivery_faults(side)]
 
     confessed = {side.dialogue: side for side in evidence.confessed if side.role is Role.SELLER}
+    cheats = evidence.cheats
     for side in evidence.sides:
-        if side.role is Role.BUYER and side.partner in evidence.cheats:
+        if side.role is Role.BUYER and side.partner in cheats:
             faults += prepaid_faults(side, confessed.get(side.dialogue))
 
     delivered = [side for side in sellers if side.quantity]

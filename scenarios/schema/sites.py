@@ -74,7 +74,7 @@ def pricing_in(scenario: Scenario, pricing: CustomerPricing) -> CustomerPricing:
 
 def charger_in(scenario: Scenario, name: str, site: Settings) -> Settings:
     """Return a charging site's settings with its phases, its solar power and its grid's orders."""
-    site = site | {"outlets": tuple(_outlet_in(scenario, each, site) for each in site["outlets"])}
+    site = site | {"outlets": _outlets_in(scenario, site)}
     if (operator := site["operator"]) is not None and operator.driver == SIMULATED:
         site["operator"] = _delayed(operator, scenario.begins_s)
 
@@ -96,7 +96,7 @@ def site_profiles(scenario: Scenario) -> dict[str, SiteProfile]:
 def needed_power_w(scenario: Scenario, table: Member) -> int:
     """Return the smallest connection that carries a site's outlets and its building. [W]"""
     site = own_settings(table, ChargerSettings)
-    outlets = (_outlet_in(scenario, each, site) for each in site["outlets"])
+    outlets = _outlets_in(scenario, site)
     building = SiteProfile.of(site["meter"], None).building
     building_w = max(0, *building.building_w) if building else 0
     return building_w + sum(_wire_load_w(site, each) for each in outlets)
@@ -148,8 +148,20 @@ def has_one_phase(circuit: str, circuits: Iterable[CircuitSettings], site_phases
     return site_phases == 1
 
 
-def _outlet_in(scenario: Scenario, outlet: OutletSettings, site: Settings) -> OutletSettings:
-    """Return an outlet with the phases that its supply or its rating implies, if they matter."""
+def _outlets_in(scenario: Scenario, site: Settings) -> tuple[OutletSettings, ...]:
+    vehicles: tuple[Any, ...] = scenario.vehicle
+    has_few = any(0 < each.phases < PHASES for each in vehicles)
+    return tuple(_outlet_in(scenario, each, site, has_few=has_few) for each in site["outlets"])
+
+
+def _outlet_in(
+    scenario: Scenario, outlet: OutletSettings, site: Settings, *, has_few: bool
+) -> OutletSettings:
+    """Return an outlet with the phases that its supply or its rating implies, if they matter.
+
+    Args:
+        has_few: Whether a car of the scenario has fewer than three phases.
+    """
     outlet = replace(outlet, accounts=_addresses(scenario, outlet.accounts))
     options = site["drivers"].get(SIMULATED, {}) | outlet.options
     if outlet.driver != SIMULATED or "phases" in options:
@@ -158,8 +170,7 @@ def _outlet_in(scenario: Scenario, outlet: OutletSettings, site: Settings) -> Ou
         return replace(outlet, options=outlet.options | {"phases": 1})
     if outlet.power_w_max >= THREE_PHASE_W.stop:  # It has direct current.
         return outlet
-    vehicles: tuple[Any, ...] = scenario.vehicle
-    has_few = "car_phases" in options or any(0 < each.phases < PHASES for each in vehicles)
+    has_few |= "car_phases" in options
     if outlet.power_w_max in THREE_PHASE_W:
         return replace(outlet, options=outlet.options | {"phases": PHASES}) if has_few else outlet
     if has_few or any(each.phase_rotation for each in site["outlets"]):

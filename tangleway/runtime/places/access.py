@@ -171,8 +171,9 @@ class PlaceAccess:
             allowed = [place for place in allowed if self.has_car(place.name)]
 
         set_aside = [place for place in allowed if place.name in self._accounts]
-        with_own_car = [place for place in allowed if self._car_at(place.name, buyer) is _Car.OWN]
-        empty = [place for place in allowed if not self.has_car(place.name)]
+        with_car = [place for place in allowed if place.name in self._cars]
+        with_own_car = [place for place in with_car if self._car_at(place.name, buyer) is _Car.OWN]
+        empty = [place for place in allowed if place.name not in self._cars]
         with_likely_car = allowed if is_only_place else self._places_of_late_car(buyer, allowed)
         if any(groups := (set_aside, with_own_car, empty, with_likely_car)):
             return groups
@@ -228,7 +229,7 @@ class PlaceAccess:
     def _car_at(self, name: str, buyer: bytes) -> _Car:
         if (car := self._cars.get(name)) is None:
             return _Car.NONE
-        if buyer.hex() in {car.payer, *car.purchases}:
+        if (account := buyer.hex()) == car.payer or account in car.purchases:
             return _Car.OWN
         if not car.payer:
             return _Car.UNPAID
@@ -237,7 +238,8 @@ class PlaceAccess:
 
     def is_open_to(self, place: ServicePlace, buyer: bytes) -> bool:
         """Return whether neither a claim nor a list of accounts excludes a buyer from a place."""
-        return not self._why_for_others(place, buyer)
+        name = place.name
+        return self.admits(name, buyer) and self._car_at(name, buyer) is not _Car.CLAIMED
 
     def admits(self, name: str, buyer: bytes) -> bool:
         """Return whether a place is for all accounts, or for a list that includes this buyer."""
@@ -245,7 +247,7 @@ class PlaceAccess:
 
     def has_other_payer(self, name: str, buyer: bytes) -> bool:
         """Return whether a place has a car that was served, and does not count as a buyer's."""
-        return self._car_at(name, buyer) in {_Car.OTHERS, _Car.CLAIMED}
+        return name in self._cars and self._car_at(name, buyer) in {_Car.OTHERS, _Car.CLAIMED}
 
     def note_disowned(self, name: str, buyer: bytes) -> None:
         """Record that a place's car is not its buyer's; that is saved with the end of the bill."""

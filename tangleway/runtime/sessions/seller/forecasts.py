@@ -121,18 +121,18 @@ class Forecasts:
 
     def _free_in_s(self, place: ServicePlace, charged_in_s: float) -> float:
         clock = self._clock
-        now_s = clock.story_s()
         sale = self._sale_of(place.dialogue)
         if sale is None or sale.call is None:  # A charged car that stays keeps a reservation.
-            return max(0.0, place.until_s - now_s) if place.state is PlaceState.RESERVED else 0.0
+            is_reserved = place.state is PlaceState.RESERVED
+            return max(0.0, place.until_s - clock.story_s()) if is_reserved else 0.0
 
         call = sale.call
+        if call.service is not Service.PARK and math.isfinite(leaves_s := self._leaves_in_s(call)):
+            return max(0.0, leaves_s)
         there_us = 0 if sale.first is None else clock.now_us() - sale.first.at_us
         there_s = there_us / US_PER_S * clock.speed
         if call.service is Service.PARK:  # The longer a car overstays, the longer it may go on.
             return abs(call.needs.time_s - there_s)
-        if math.isfinite(leaves_s := self._leaves_in_s(call)):
-            return max(0.0, leaves_s)
         return max(charged_in_s, (call.car.stays_s if call.car else 0) - there_s)
 
     def _expected_end_s(self, call: Cfp, place: str, *, start_s: float) -> float:
