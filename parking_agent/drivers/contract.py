@@ -15,7 +15,7 @@ import contextlib
 import random
 from collections.abc import Mapping
 from enum import StrEnum
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 import msgspec
 import structlog
@@ -171,6 +171,7 @@ def may_be_closed(driver: GateDriver) -> bool:
 
 def lane_of(driver: GateDriver) -> SimulatedLane | None:
     """Return the simulated lane of a driver; None if its device is real."""
-    if Capability.LANE in driver.capabilities and isinstance(driver, SimulatedLane):
-        return driver
-    return None
+    # `isinstance` with a protocol is slow, and each car asks several times.
+    has_calls = hasattr(driver, "vehicle_comes") and hasattr(driver, "vehicle_leaves")
+    is_lane = has_calls and Capability.LANE in driver.capabilities
+    return cast("SimulatedLane", driver) if is_lane else None

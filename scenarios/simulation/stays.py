@@ -164,25 +164,21 @@ class _CarsStays:
         self._journal = vehicle.journal
         self._since_entry: dict[tuple[int, str], DialogueState] = {}
         """The last dialogue with which the car has entered, and all later ones, by their age."""
-        self._others: set[str] = set()
-        """The dialogues of other services, which need not be read again."""
         self.entry: DialogueState | None = None
         """The last dialogue with which the car has entered a car park."""
         self.is_free = False
         """Whether the car park has since told the car that nothing is due now."""
 
     async def update(self) -> None:
-        changes = self._journal.take_changes()
-        if not (changes.dialogues or changes.is_all):
+        journal = self._journal
+        if not journal.has_changed_dialogues:
             return
+        changes = journal.take_changes()
         known = {} if changes.is_all else self._since_entry
         for dialogue in changes.dialogues:
-            if dialogue in self._others or (saved := await self._journal.session(dialogue)) is None:
-                continue
-            if saved.service == Service.PARK:
+            is_parking = journal.service_of(dialogue) == Service.PARK
+            if is_parking and (saved := await journal.session(dialogue)) is not None:
                 known[saved.opened_at_us, dialogue] = DialogueState.decode(saved.snapshot)
-            else:
-                self._others.add(dialogue)
 
         self._since_entry = {}
         self.entry = None

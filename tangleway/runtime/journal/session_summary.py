@@ -166,28 +166,16 @@ class SessionSummary:
 
     def news(self, memory: DialogueState) -> dict[str, object]:
         """Return the dialogue's state for monitoring, ready for JSON."""
-        slice_amount = memory.terms.slice_amount if memory.terms else 0
-        is_above_slice = memory.delivered - memory.vouched_amount > slice_amount
-        jump = price_jump(memory) if is_above_slice else 0
         sold = {"sold_wh": memory.fed_wh, "lost_wh": memory.lost_wh, "earned": memory.fed_amount}
         return {
-            "dialogue": memory.dialogue.hex(),
-            "role": memory.role,
-            "service": memory.service,
+            **short_news(memory),
             "partner": memory.partner.hex(),
-            "state": memory.state,
             "ended": memory.ended,
             "reason": memory.reason,
             "place": memory.terms.place if memory.terms else "",
             "unit": SERVICES[memory.service].unit,
-            "quantity": quantity(memory),
             "metered": _metered(memory),
             "billed": billed(memory),
-            "vouched": memory.vouched_amount,
-            "delivered": memory.delivered,
-            "unforeseen": memory.unforeseen,
-            "slice": slice_amount,
-            **({"jump": jump} if jump else {}),
             **(sold if memory.sells else {}),
             "paid": memory.paid,
             "unearned": unearned(memory) if memory.ended and memory.role is Role.SELLER else 0,
@@ -196,6 +184,26 @@ class SessionSummary:
             "hold": memory.hold.hex(),
             "transactions": [transaction.hex() for transaction in memory.transactions],
         }
+
+
+def short_news(memory: DialogueState) -> dict[str, object]:
+    """Return the part of `SessionSummary.news` that shows what is delivered but not paid."""
+    slice_amount = memory.terms.slice_amount if memory.terms else 0
+    vouched = memory.vouched_amount
+    news: dict[str, object] = {
+        "dialogue": memory.dialogue.hex(),
+        "role": memory.role,
+        "service": memory.service,
+        "state": memory.state,
+        "quantity": quantity(memory),
+        "vouched": vouched,
+        "delivered": memory.delivered,
+        "unforeseen": memory.unforeseen,
+        "slice": slice_amount,
+    }
+    if memory.delivered - vouched > slice_amount and (jump := price_jump(memory)):
+        news["jump"] = jump
+    return news
 
 
 def agreed(terms: Terms) -> dict[str, object]:
