@@ -17,7 +17,7 @@ import tangleway as tw
 from charger_agent import OutletSettings
 from charger_agent.agent import ChargerAgent
 from charger_agent.policy import Pricing
-from ledger_core import TOKEN
+from ledger_core import TOKEN, remembered_signatures
 from parking_agent import BarrierSettings, ParkingPricing, TollPricing
 from parking_agent.agent import ParkingAgent
 from parking_agent.settings import CameraSettings
@@ -133,6 +133,7 @@ class Road:
         for name, value in patches.items():
             stack.enter_context(patch(name, value))
         stack.enter_context(rarer(TELEMETRY_S=3600.0, POLL_MAX_S=2.0))
+        stack.enter_context(remembered_signatures())
         self.town = Town()
         self.town.is_private = True
         self.lanes = QueuedGate.lanes = {each: RoadLane() for each in ("bridge", "entry", "exit")}

@@ -25,7 +25,7 @@ from msgspec.structs import replace as changed
 
 from charger_agent import ChargerSettings
 from charger_agent.agent import ChargerAgent
-from ledger_core import TOKEN, Currency
+from ledger_core import TOKEN, Currency, remembered_signatures
 from parking_agent import ParkingSettings
 from parking_agent.agent import ParkingAgent
 from parking_agent.toll import TollAgent
@@ -55,23 +55,32 @@ FRIDAY_18_US = 1_800_036_000 * 10**6
 EURO = Currency("EUR")
 PROTOCOLS = {"ocpp16": "ocpp1.6", "ocpp201": "ocpp2.0.1", "ocpp21": "ocpp2.1"}
 
-ABOUT_OCPP = ("doctor_power", "late_messages", "outages", "small_site", "station_reports")
+KIOSK_REPORT_S = 120
+"""How often the kiosk writes its alerts for `site run`, which does not take part here."""
+
+ABOUT_OCPP = ("cards", "doctor_power", "late_messages", "outages", "small_site", "station_reports")
 """The files whose visits differ between OCPP 1.6 and 2.0.1."""
 
-IN_EACH_VERSION = ("test_cards", "test_driver_plugs_in_pays_and_stops_the_charge_by_phone")
-"""The file and the visit that also use OCPP 2.1, which is costly: each of its frames is checked."""
+IN_EACH_VERSION = (
+    "test_driver_plugs_in_pays_and_stops_the_charge_by_phone",
+    "test_second_rfid_tap_stops_the_charge",
+    "test_an_unknown_card_starts_nothing",
+    "test_autocharge_starts_while_another_car_is_charging",
+)
+"""The visits that also use OCPP 2.1, which is costly: each of its frames is checked."""
 
 
 def checked_drivers(scenario, drivers, chosen):
     """Return the drivers with which `make check` plays a visit; the others are `slow`.
 
-    Visits that are not about OCPP are checked with one version: the chosen one, or their first.
+    A visit is checked with its chosen version. Without one, that is both 1.6 and 2.0.1 in the files
+    about OCPP, and its first version in all others.
     """
     file = scenario.__module__.rpartition(".")[2]
     older = [each for each in drivers if each != "ocpp21"]
-    if not older or file in IN_EACH_VERSION or scenario.__name__ in IN_EACH_VERSION:
+    if not older or scenario.__name__ in IN_EACH_VERSION:
         return drivers
-    if file.removeprefix("test_") in ABOUT_OCPP:
+    if file.removeprefix("test_") in ABOUT_OCPP and not chosen:
         return older
     return [chosen or older[0]]
 
@@ -109,6 +118,8 @@ async def _play(scenario, driver):
     async with AsyncExitStack() as stack:
         for name, value in {
             "tests.support.town.memory_ledger.SUPPLY": 10_000 * TOKEN,
+            "tangleway.kiosk.own_alerts.LOCAL_REPORT_S": KIOSK_REPORT_S,
+            "tangleway.runtime.own_report.LOCAL_REPORT_S": KIOSK_REPORT_S,
             "tangleway.kiosk.process.read_card": lambda _: None,
             "tangleway.kiosk.process.require_kiosk_journal": lambda _: None,  # It is in memory.
         }.items():
@@ -118,6 +129,7 @@ async def _play(scenario, driver):
                 patch("tangleway.lab.fakes.ocpp_link._schema_fault", lambda *_, **__: "")
             )
         stack.enter_context(rarer(TELEMETRY_S=3600.0))
+        stack.enter_context(remembered_signatures())
         site = Site(stack, Path(stack.enter_context(tempfile.TemporaryDirectory())), driver)
         try:
             await scenario(site)

@@ -10,7 +10,7 @@ from ledger_core import TOKEN
 from tangleway.negotiation import Element, ElementKind, Tariff
 from tests.support.shares import slow_after
 from tests.visits import stage
-from tests.visits.virtual_time import HOUR, MINUTE, wait
+from tests.visits.virtual_time import HOUR, MINUTE, rest, wait
 
 visit = partial(stage.visit, drivers=["ocpp16"])  # No station takes part.
 
@@ -31,7 +31,7 @@ async def test_overnight_parking_may_cost_more_than_the_limit_for_a_charge(site)
     await site.car_park(has_sensors=False)
     driver = await site.parker(euros=200)
     await driver.enter()
-    await wait(26 * HOUR)
+    await rest(26 * HOUR)
     await driver.leave()
 
 
@@ -54,7 +54,7 @@ async def test_driver_with_money_for_only_one_hour_can_park(site):
     await site.car_park()
     driver = await site.parker(euros=6)
     await driver.enter()
-    await wait(40 * MINUTE)
+    await rest(40 * MINUTE)
     await driver.leave()
 
 
@@ -64,7 +64,7 @@ async def test_pays_two_hours_by_bank_card(site):
     await site.car_park(bank=True)
     driver = await site.parker()
     await driver.enter()
-    await wait(115 * MINUTE)
+    await rest(115 * MINUTE)
     await driver.leave()
 
 
@@ -74,7 +74,7 @@ async def test_stay_paid_in_two_parts_gets_one_receipt_with_the_total(site, bank
     await site.car_park(bank=bank)
     driver = await site.parker()
     await driver.enter()
-    await wait(70 * MINUTE)
+    await rest(70 * MINUTE)
     await driver.leave()
 
     total = re.search(r"([\d.]+)\s€ Total", await driver.phone.open())[1]
@@ -108,7 +108,7 @@ async def test_two_and_a_half_hours_cost_the_list_price_of_each_tariff(site, pri
     await site.car_park(pricing={"tariff": Tariff(elements=(time, overstay)), **pricing})
     driver = await site.parker()
     await driver.enter()
-    await wait(150 * MINUTE)
+    await rest(150 * MINUTE)
     driver.drive_up("exit")
     await driver.pay_for_exit()
     await driver.get_through()
@@ -132,7 +132,7 @@ async def test_all_cars_get_out_if_the_barrier_opened_for_one_driver_lets_out_th
     await site.car_park()
     owing, first, second = [await site.parker() for _ in range(3)]
     await owing.enter()
-    await wait(2 * HOUR)
+    await rest(2 * HOUR)
     await first.enter()
     await second.enter()
     await wait(10 * MINUTE)
@@ -145,7 +145,7 @@ async def test_lost_ticket_costs_the_list_price(site):
     await site.car_park(settings={"owed_s_max": HOUR})
     owing, driver = await site.parker(), await site.parker()
     await owing.enter()
-    await wait(3 * HOUR)
+    await rest(3 * HOUR)
     driver.drive_up("exit")
     await driver.scan()
     await driver.scan(driver.phone.link("I have no ticket"))

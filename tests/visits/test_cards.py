@@ -148,7 +148,7 @@ async def test_card_that_started_a_charge_stops_it_at_a_reader_that_ignores_all_
     await driver.leave()
 
 
-@visit(usual=3)
+@visit(usual=3, checked="ocpp16")
 async def test_rfid_card_is_recognised_regardless_of_case_and_separators(site):
     await site.charger()
     driver = await site.driver()
@@ -202,7 +202,7 @@ async def test_rfid_card_starts_a_charge_after_another_driver_paid_and_cancelled
     await second.leave()
 
 
-@visit(usual=9)
+@visit(usual=9, checked="ocpp201")
 async def test_car_enrolled_for_autocharge_starts_by_plugging_in_alone(site):
     await site.charger(kw=50, outlets=2)
     driver = await site.driver(kw=50)
@@ -229,7 +229,7 @@ async def test_autocharge_starts_while_another_car_is_charging(site):
     await driver.leave()
 
 
-@visit(usual=3)
+@visit(usual=3, checked="ocpp16")
 async def test_autocharge_starts_once_the_offline_kiosk_is_back(site):
     await site.charger()
     driver = await site.driver()

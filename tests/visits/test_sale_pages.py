@@ -8,6 +8,7 @@ from charger_agent.staff.outlet_states import cost_so_far
 from ledger_core import TOKEN
 from tangleway.negotiation import DialogueState
 from tangleway.runtime.accounts import ReceiptBook
+from tests.support.shares import slow_after
 from tests.visits.habit_stage import having
 from tests.visits.sale_stage import (
     BANDS,
@@ -186,7 +187,7 @@ async def test_form_that_is_sent_after_its_hour_buys_nothing(site):
     await driver.check_price(0)
 
 
-@pytest.mark.parametrize("kwh", [0.1, 0.6, 1.5])
+@pytest.mark.parametrize("kwh", slow_after(2, [0.6, 1.5, 0.1]))
 @visit(**ONE)
 async def test_running_cost_with_a_start_fee_is_what_stop_costs(site, kwh):
     await site.charger(fees=START_FEE)

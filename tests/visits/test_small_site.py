@@ -10,6 +10,8 @@ from tests.visits.virtual_time import MINUTE, wait, wait_until
 
 in_both = visit(usual=4, drivers=["ocpp16", "ocpp201"])
 in_16, in_201 = visit(usual=4, drivers=["ocpp16"]), visit(usual=4, drivers=["ocpp201"])
+mostly_in_16 = visit(usual=4, drivers=["ocpp16", "ocpp201"], checked="ocpp16")
+mostly_in_201 = visit(usual=4, drivers=["ocpp16", "ocpp201"], checked="ocpp201")
 
 
 @in_16
@@ -71,7 +73,7 @@ async def test_limit_of_an_online_station_is_renewed_before_its_fallback_applies
     assert (fuse.offers_a, stations[1].writes - writes) == ({32}, 2)
 
 
-@in_both
+@mostly_in_201
 async def test_fast_car_gets_the_capacity_that_two_slow_cars_leave(site):
     _, fuse = await small_site(site, outlets=3)
     for outlet, kw in ((1, 2), (2, 2), (3, 22)):
@@ -102,7 +104,7 @@ async def test_cars_authorised_by_the_upstream_csms_share_capacity_like_all_othe
         fuse.check()
 
 
-@in_both
+@mostly_in_16
 async def test_limits_hold_at_a_station_that_refuses_fractional_amperes_and_pauses_a_car(site):
     await site.charger(outlets=3, site_kw=22)
     station, fuse = site.station, Fuse(site, [site.station], site_kw=22)
@@ -134,7 +136,7 @@ async def test_station_that_rejects_a_lower_limit_keeps_its_transaction_and_defa
 
 
 @pytest.mark.alerts("limit-ignored", "car-held-up")
-@in_both
+@mostly_in_201
 async def test_station_that_exceeds_its_limit_but_not_the_site_fuse_is_reported_but_not_stopped(
     site,
 ):

@@ -64,7 +64,7 @@ async def test_cars_on_one_and_three_phases_share_equally(site, form, has_power)
     fuse.check()
 
 
-@pytest.mark.parametrize("every_s", [10, 60])
+@pytest.mark.parametrize("every_s", slow_after(1, [60, 10]))
 @visit(usual=4, drivers=["ocpp16"])
 async def test_status_page_shows_a_steady_power_despite_infrequent_meter_values(site, every_s):
     await site.charger(every_s=every_s)
