@@ -1,14 +1,17 @@
 """A minimum charge comes before the energy of other cars, but never shuts them out."""
 
 import math
+from dataclasses import replace
 
 import pytest
 
+from tangleway.lab.fakes.ocpp_profiles import MAXIMUM, Profile
 from tests.ordinary.nights.garage import play
 from tests.ordinary.nights.judge import failures
 from tests.ordinary.nights.plan import Night, Stay, generated_night
 from tests.ordinary.nights.staffed_garage import watch
 from tests.support.shares import slow_after
+from tests.visits.virtual_time import wait
 
 OTHERS = {
     "visitors": [Stay(outlet, "visitor", 17.9, 19.3, 60) for outlet in (2, 3, 4)],
@@ -90,11 +93,24 @@ def test_wait_behind_a_minimum_charge_raises_an_alert_if_only_one_car_fits():
     assert "no power for 15 minutes" in alert
 
 
-@pytest.mark.parametrize(
-    ("seed", "is_plain"), [(810169, True), (760029, False)], ids=["probe on time", "probe late"]
-)
-def test_planned_car_that_needs_8_a_is_not_reported_as_asleep_when_it_gets_only_6_a(seed, is_plain):
+def night_until(hour, seed, *, is_plain=False):
+    """Return a generated night whose cars all leave by an hour."""
     night = generated_night(seed, has_plain_stations=is_plain)
+    night.stays = [
+        replace(it, leaves=min(it.leaves, hour)) for it in night.stays if it.comes < hour
+    ]
+    return night
+
+
+@pytest.mark.parametrize(
+    ("seed", "is_plain", "hour"),
+    slow_after(1, [(810169, True, 23.1), (810169, True, math.inf), (760029, False, math.inf)]),
+    ids=["probe on time", "the whole night", "probe late"],
+)
+def test_planned_car_that_needs_8_a_is_not_reported_as_asleep_when_it_gets_only_6_a(
+    seed, is_plain, hour
+):
+    night = night_until(hour, seed, is_plain=is_plain)
 
     assert failures(night, play(night)) == []
 
@@ -109,8 +125,32 @@ def test_planned_car_that_sleeps_beside_minimum_charges_is_reported():
     assert any("may be asleep" in each for each in outcome.alerts)
 
 
-def test_pause_between_two_rare_meter_values_is_not_taken_for_a_dead_meter():
-    night = generated_night(760002)
+@pytest.mark.parametrize("driver", slow_after(1, ["ocpp201", "ocpp16"]))
+def test_pause_between_two_rare_meter_values_is_not_taken_for_a_dead_meter(driver):
+    alerts = set()
+
+    async def pause_late(garage):
+        station = garage.bays[1].station
+        await garage.until(18.15)
+        while station.connectors[1].transaction.next_sample_s - garage.site.clock.story_s() > 60:
+            await wait(5)
+        station.profiles.append(
+            Profile(number=9, connector=0, level=0, word=MAXIMUM, periods=((0, 0),))
+        )
+        station.refresh()
+        assert not garage.bays[1].outlet.power_w
+        for _ in range(10):
+            await wait(5)
+            alerts.update(garage.seller.trade.overview.faults.values())
+
+    play(Night([Stay(1, "member", 18, 18.3, 20)], driver=driver), beside=pause_late)
+
+    assert alerts == set()
+
+
+@pytest.mark.parametrize("hour", slow_after(1, [18, math.inf]))
+def test_crowded_garage_with_rare_meter_values_raises_no_false_alert(hour):
+    night = night_until(hour, 760002)
 
     assert [each for each in failures(night, play(night)) if each.cause == "false alert"] == []
 
