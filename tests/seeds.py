@@ -32,6 +32,8 @@ def pytest_configure(config):
 
 def pytest_generate_tests(metafunc):
     if mark := metafunc.definition.get_closest_marker("seeds"):
+        if mark.kwargs:
+            raise TypeError("the mark seeds takes no keywords: write seeds(*slow_after(1, SEEDS))")
         metafunc.parametrize("seed", metafunc.config.getoption("seeds") or mark.args)
 
 

@@ -12,6 +12,7 @@ from ledger_core import InputError
 from scenarios.schema.service_times import ServiceTimes
 from scenarios.simulation.telemetry import SILENT
 from tangleway.basics.own_code import lent_name
+from tests.support.shares import slow_after
 
 HOUR = 3_600
 BATTERY = {
@@ -69,7 +70,7 @@ def chargers(sites, outlets):
     ],
     ids=["one site", "two sites", "car park"],
 )
-@pytest.mark.seeds(1, 2, 3, slow_after=1)
+@pytest.mark.seeds(*slow_after(1, (1, 2, 3)))
 def test_same_cars_wait_equally_long_as_in_a_queue_by_hand(sellers, step, seed):
     dice = random.Random(seed)
     arrivals_s = arrivals(dice, 30, mean_s=1_500)
@@ -122,7 +123,7 @@ def plaza(starts_s, service_s, *, booths=1, **gate):
 
 
 @pytest.mark.parametrize(("booths", "gate"), [(1, {}), (3, {}), (2, {"gantry": True})])
-@pytest.mark.seeds(1, 2, 3, slow_after=1)
+@pytest.mark.seeds(*slow_after(1, (1, 2, 3)))
 def test_each_car_at_a_toll_plaza_waits_as_in_a_queue_by_hand(booths, gate, seed):
     dice = random.Random(seed)
     starts_s = arrivals(dice, 40, mean_s=20 / booths)
