@@ -236,11 +236,11 @@ def _short_pages(monkeypatch):
     monkeypatch.setattr(stripe, "LIST_SIZE", 2)
 
 
-SLOW = [pytest.param(range(it, it + 240), marks=pytest.mark.slow) for it in range(40, 1_000, 240)]
+SLOW = [pytest.param(range(it, it + 245), marks=pytest.mark.slow) for it in range(20, 1_000, 245)]
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("seeds", [range(40), (176, 470, 595, 854, 861, 980), *SLOW], ids=str)
+@pytest.mark.parametrize("seeds", [range(20), (176, 470, 595, 854, 861, 980), *SLOW], ids=str)
 async def test_books_end_equal_to_stripe_and_nobody_is_paid_twice(seeds, tmp_path):
     for seed in seeds:
         await play(seed, tmp_path)

@@ -9,7 +9,9 @@ from scenarios.simulation.injected_bugs import Plant
 from scenarios.simulation.play import simulate
 from tests.support.shares import slow_after
 
-SITE, FEEDER = (Path(__file__).with_name(f"{name}.toml") for name in ("site", "feeder"))
+SITE, FEEDER, SILENT = (
+    Path(__file__).with_name(f"{name}.toml") for name in ("site", "feeder", "silent")
+)
 
 
 @pytest.mark.parametrize("scenario", slow_after(1, [SITE, FEEDER]), ids=lambda path: path.stem)
@@ -25,6 +27,7 @@ def test_power_limits_hold_under_injected_failures(scenario, seed):
     slow_after(
         1,
         [
+            (SILENT, "doubles_capacity", {"limits_kept"}),
             (SITE, "doubles_capacity", {"limits_kept"}),
             (SITE, "forgets_silence", {"operator_obeyed"}),
             (FEEDER, "ignores_limits", {"devices_within_the_limit", "load_falls_in_time"}),

@@ -16,7 +16,7 @@ SILENT = Path(__file__).with_name("silent.toml")
 EARLY_FAULT = Path(__file__).with_name("early_fault.toml")
 
 
-@pytest.mark.parametrize("seed", [1, 2, 4])
+@pytest.mark.parametrize("seed", slow_after(2, [1, 2, 4]))
 def test_misbehaving_devices_violate_no_invariant_and_all_cars_finish(seed):
     """`simulate` runs more seeds."""
     outcome = simulate(load_scenario(SCENARIO), seed)

@@ -391,7 +391,7 @@ class Dead201(ChargingStation):
 @pytest.mark.parametrize("kind", slow_after(3, [DiesLater, Dead201, KiloAlone, Dead]))
 def test_register_that_stops_counting_is_reported_to_the_buyer_and_not_estimated(kind):
     """The charge goes on until this buyer gives up."""
-    bench = play(kind, wanted_wh=9_000, limit_s=1_200)
+    bench = play(kind, wanted_wh=9_000, limit_s=500)
     _, sold_wh, reason = bench.sold["odd"].ends[0]
     assert bench.alive
     assert sold_wh <= 200

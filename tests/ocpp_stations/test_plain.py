@@ -6,6 +6,7 @@ from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
 from tests.support.ocpp.ocpp_site import ASKS_MAX, play
 from tests.support.ocpp.scripted_station import Station
+from tests.support.shares import slow_after
 
 KINDS = pytest.mark.parametrize("kind", [ChargePoint, ChargingStation], ids=["1.6", "2.0.1"])
 
@@ -50,7 +51,7 @@ def test_unplugging_ends_the_sale_and_the_delivered_energy_is_paid(kind: type[St
 
 
 @KINDS
-@pytest.mark.parametrize(("power_w", "slice_wh"), [(50_000, 200), (150_000, 600)])
+@pytest.mark.parametrize(("power_w", "slice_wh"), slow_after(1, [(150_000, 600), (50_000, 200)]))
 def test_dc_fast_charger_with_limits_in_watts_completes_a_sale(
     kind: type[Station], power_w: int, slice_wh: int
 ) -> None:
@@ -68,7 +69,7 @@ def test_dc_fast_charger_with_limits_in_watts_completes_a_sale(
 
 
 @KINDS
-@pytest.mark.parametrize("volts", [207, 240, 253])
+@pytest.mark.parametrize("volts", slow_after(2, [207, 253, 240]))
 def test_all_energy_is_billed_at_grid_voltages_from_207_to_253_v(
     kind: type[Station], volts: int
 ) -> None:

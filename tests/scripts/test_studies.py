@@ -10,6 +10,7 @@ import pytest
 import tangleway as tw
 from ledger_core import InputError
 from tangleway.cli.example import examples_folder
+from tests.support.shares import slow_after
 
 EXAMPLES = examples_folder() / "scenarios"
 ENERGY = {"kind": "energy", "price": "0.40"}
@@ -263,7 +264,7 @@ def test_solar_roof_lets_vans_charge_fully_that_the_building_load_would_limit(
 
 
 @pytest.mark.parametrize(("outlet_kw", "site_kw"), [(11, 11), (22, 22), (22, 15), (50, 50)])
-@pytest.mark.parametrize("percent", [20, 80, 95])
+@pytest.mark.parametrize("percent", slow_after(2, [20, 95, 80]))
 def test_charge_to_100_percent_ends_when_the_battery_is_full(outlet_kw, site_kw, percent):
     curve = [{"percent": 0, "power_w": 200_000}, {"percent": 80, "power_w": 50_000}]
     battery = {"capacity_wh": 58_000, "curve": [*curve, {"percent": 100, "power_w": 8_000}]}

@@ -149,7 +149,7 @@ def test_crash_of_the_simulated_day_counts_every_session_as_an_unexcused_failure
     assert not any(each.is_reported or each.is_loss_accepted for each in found)
 
 
-@pytest.mark.parametrize("seed", slow_after(3, (1, 2, 4, 5, 16, 120010)))
+@pytest.mark.parametrize("seed", slow_after(2, (1, 2, 4, 5, 16, 120010)))
 def test_all_toll_parking_and_charging_sessions_of_a_generated_day_succeed(seed):
     day = generated_day(seed, has_gaps=False, has_visitors=False)
     assert [each for each in visits(day, play(day)) if each.fault] == []

@@ -126,7 +126,8 @@ def test_failing_control_function_lifts_the_pause_and_raises_an_alert_until_it_r
             seller = garage.seller.trade
             assert ("control" in seller.overview.faults) == bool(seller.power.limit_w("1")) == fails
 
-    controlled(Night([member()]), function, beside=check)
+    stay = Stay(1, "member", 22, 22.65, 8, ready=24, named_kwh=8, minimum_kwh=0)
+    controlled(Night([stay]), function, beside=check)
 
 
 def test_negative_watts_from_the_control_function_raise_an_alert_and_the_car_charges():

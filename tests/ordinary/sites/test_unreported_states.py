@@ -6,6 +6,7 @@ import pytest
 
 from tests.ordinary.sites import stations
 from tests.ordinary.sites.one_driver import play
+from tests.support.shares import slow_after
 from tests.visits.habit_stage import record_requests
 from tests.visits.virtual_time import wait
 
@@ -126,10 +127,19 @@ def test_occupied_never_ends_a_fault(code):
     play(steps, "ocpp201", habits=("quiet", "cable first"))
 
 
-@pytest.mark.parametrize("trouble", ["outage", "site restart"])
 @pytest.mark.parametrize(
-    ("code", "expected"),
-    [("GroundFailure", "faulted"), ("OverCurrentFailure", "faulted"), ("InternalError", "free")],
+    ("code", "expected", "trouble"),
+    slow_after(
+        4,
+        [
+            ("GroundFailure", "faulted", "site restart"),
+            ("OverCurrentFailure", "faulted", "outage"),
+            ("InternalError", "free", "outage"),
+            ("InternalError", "free", "site restart"),
+            ("GroundFailure", "faulted", "outage"),
+            ("OverCurrentFailure", "faulted", "site restart"),
+        ],
+    ),
 )
 def test_lenient_station_cannot_end_a_ground_or_overcurrent_fault(code, expected, trouble):
     async def steps(stage):
