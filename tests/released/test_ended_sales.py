@@ -1,5 +1,6 @@
 """A kiosk's ended sales keep their sums after an upgrade, and can still be refunded."""
 
+from decimal import Decimal
 from types import SimpleNamespace
 
 import pytest
@@ -23,7 +24,13 @@ def cases(prefix):
 
 @cases("kiosk")
 async def test_card_sales_and_receipts_show_the_same_sums(name):
-    assert await pages_of(LEFT[name]) == LEFT[name]["pages"]
+    pages = await pages_of(LEFT[name])
+
+    card = pages[f"/card/{LEFT[name]['code']}"]
+    issued, spent, refunded, balance = map(Decimal, card[1:5])
+    assert issued - spent + refunded == balance == Decimal(card[0])
+    del card[1:5]  # The recorded page has no such account.
+    assert pages == LEFT[name]["pages"]
 
 
 @cases("kiosk")
