@@ -58,7 +58,7 @@ def test_a_charge_goes_on_when_its_device_is_back(device, off_s):
     "device", slow_after(1, ["goe", "openevse", "evcc", "everest", "keba", "vestel"])
 )
 def test_charge_resumes_after_a_three_hour_device_outage(device, monkeypatch):
-    monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of scenarios
+    monkeypatch.setattr(cast.Cast, "longest_outage_s", 2 * 86_400)  # as outside of scenarios
     monkeypatch.setitem(evcc.OPTIONS, "car_percent", "0")
 
     async def scenario(outlet):

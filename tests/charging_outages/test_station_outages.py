@@ -55,7 +55,7 @@ class ShortQueue(ChargePoint):
 def test_buyer_gets_all_energy_and_pays_the_metered_amount_despite_a_station_outage(
     kind, off_s, wanted_wh, monkeypatch
 ):
-    monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of scenarios
+    monkeypatch.setattr(cast.Cast, "longest_outage_s", 2 * 86_400)  # as outside of scenarios
 
     async def scenario(outlet):
         await outlet.flowed(100)

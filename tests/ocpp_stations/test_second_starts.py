@@ -26,6 +26,7 @@ async def after_first_payer(monkeypatch, kind, **habits):
         await until_charging(kerb.at, first)
         assert not kerb.asked("ChangeAvailability")
 
+        await kerb.at.kiosk.confirm_takeover(second)
         first.stop()
         yield kerb, second
 
