@@ -49,6 +49,8 @@ async def charge_after_strangers(kerb, name, cards):
 
     while not (driver.progress and driver.progress.energy_wh >= WANTED_WH):
         assert not driver.is_over.is_set(), driver.sale.reason
+        for each in [*strangers, driver]:
+            await at.kiosk.confirm_takeover(each)  # if its page asks
         for each in strangers:
             if each.is_charging.is_set():
                 each.stop()
@@ -154,6 +156,7 @@ async def test_driver_who_unplugs_while_the_station_is_busy_does_not_pay_for_the
         await town.clock.sleep(3)
         await kerb.station.plug_in()
         await town.clock.sleep(240)
+        await kerb.at.kiosk.confirm_takeover(driver)
         stranger.stop()
         await town.clock.sleep(12)
         assert driver.sale.dialogue

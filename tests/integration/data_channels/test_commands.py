@@ -103,7 +103,8 @@ async def test_mistake_in_the_readers_file_is_reported_without_a_message_being_p
 async def test_proof_has_only_its_own_key_or_names_the_messages_that_share_it(bench):
     publisher = await bench.publisher("--keep", "air.jsonl")
     publisher.say(*range(500))
-    assert await publisher.stop() == 0
+    publisher.process.stdin.close()  # A signal could come before it has read all lines.
+    assert await publisher.ended() == 0
     numbers = [line.split()[2] for line in bench.verify("air.jsonl", "--show").stdout.splitlines()]
 
     alone = bench.verify("air.jsonl", "--only", numbers[119], "--out", bench.folder / "one.jsonl")
