@@ -82,7 +82,7 @@ def random_sale(chance, number):
     """Return a real sale's note in any state, with any of the fields that it may have or lack."""
     real = chance.choice(SALES)
     sale = {key: real[key] for key in ("payer", "quote", "began_us")} | {"number": number}
-    for key in sorted(OWN_FIELDS[real["quote"]["service"]] - {*sale, "account"}):
+    for key in sorted(OWN_FIELDS[real["quote"]["service"]] & real.keys() - {*sale, "account"}):
         value = real[key]
         if key == "stage":
             value = chance.choice(list(SaleStage))
