@@ -120,7 +120,7 @@ def _view(
         starts_at_us=planner.waits_until_us(visit) if visit else 0,
         ready_by_us=visit.agreed.ready_by_us if visit else 0,
         expected_wh=planner.expected_wh(visit) if visit else 0,
-        mark=_gap_text(sale) if sale else "",
+        mark=_gap_text(sale) if sale and sale.gap else "",
     )
 
 
