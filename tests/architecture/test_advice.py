@@ -9,9 +9,9 @@ from tests.support.project import PACKAGES, ROOT, sources
 
 NO_COMMANDS = re.compile(
     r"tangleway (policy change/|snapshot/|demo key/|plate 1 |issue \W|dialogue \W|process \W"
-    r"|barrier 1 |serves$|keeper$|fork server$|files'$)"
+    r"|barrier 1 |serves$|keeper$|fork server$|files'$|as tw$)"
 )
-"""Signed texts, and names in PostgreSQL and in the list of processes, which begin like commands."""
+"""Signed texts, an import, and names in PostgreSQL and of processes, which begin like commands."""
 
 OWN_VALUES = ("tangleway/lab/", "tangleway/cli/example.py")
 """These insert only constants into their commands, which need no quotes."""
