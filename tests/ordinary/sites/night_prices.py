@@ -225,7 +225,8 @@ def _cost(plan, trace, from_s, to_s):
 def _wrong_bill(plan, record, stay):
     """No energy costs more than at its time, or than at the start that the page has first shown."""
     visit, trace, looks = record.visits[stay], record.traces[stay.outlet], record.looks[stay]
-    from_s, to_s = visit.plugged_s or visit.unplugged_s, visit.unplugged_s
+    to_s = visit.unplugged_s
+    from_s = to_s if visit.plugged_s is None else visit.plugged_s
     due = _cost(plan, trace, from_s, to_s)
     if visit.paid - due > ROUNDING:
         yield "bill too high", f"{visit.paid:.2f} instead of {due:.2f} €"
