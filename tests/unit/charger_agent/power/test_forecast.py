@@ -133,6 +133,15 @@ def test_car_keeps_the_start_that_it_was_told_unless_it_would_be_late_itself(
     assert ("1" in hurried) is (start_h < 4)
 
 
+def test_visitors_car_waits_and_shares_the_power_if_a_waiting_car_leaves_it_no_window():
+    cars = [CarLoad(11_000, 66_000, 16 * HOUR, "1"), CarLoad(11_000, 22_000, 9.5 * HOUR, "2")]
+    prices = NIGHT[12:]  # From 21:00.
+    told = {"planned_s": {"1": 1.5 * HOUR, "2": None}, "expecting": ["2"]}
+    starts_s, _, hurried = plan(cars, prices, site_w=11_000, **told)
+    assert starts_s == {"1": 1.5 * HOUR, "2": HOUR}
+    assert not hurried
+
+
 @pytest.mark.parametrize(("told_h", "start_h"), [(2, 4), (6, 6), (13, 4)])
 def test_car_gives_up_the_start_that_it_was_told_only_for_a_cheaper_one(told_h, start_h):
     car = CarLoad(11_000, 11_000, 20 * HOUR, "1")
