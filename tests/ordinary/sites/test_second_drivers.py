@@ -48,6 +48,18 @@ def test_second_driver_pays_during_a_gap_and_each_pays_for_the_own_car(driver, k
     assert "cannot pay" in {each.cause for each in findings(plan, record)}
 
 
+@pytest.mark.parametrize("leaves_s", slow_after(1, [570, 0]))
+def test_second_driver_pays_only_for_the_own_car_if_the_node_is_down_after_the_gap(leaves_s):
+    """The first cable is so old that the site does not name its plug-in to the second purchase."""
+    stays = [Stay(1, 0, leaves_s=410), Stay(1, 450, leaves_s=leaves_s, plugs_first=True)]
+    if leaves_s:
+        stays.append(Stay(1, 595))
+    troubles = [Trouble("reboot", 1, 380, 120), Trouble("node down", 1, 480, 140)]
+    record = played_rightly(site("own", *stays, troubles=troubles, for_s=300))
+    assert record.visits[stays[-1]].paid > 0.1
+    assert (record.visits[stays[1]].paid == 0) == bool(leaves_s)
+
+
 def test_first_drivers_stop_does_not_end_the_charge_of_a_driver_who_has_paid_after_the_gap():
     async def steps(at):
         await at.start_charge()
