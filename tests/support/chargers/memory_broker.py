@@ -4,6 +4,7 @@
 """
 
 import asyncio
+from functools import lru_cache
 from types import SimpleNamespace
 
 import aiomqtt
@@ -18,6 +19,12 @@ async def on_the_way():
     has_come = loop.create_future()
     loop.call_later(LATENCY_S, lambda: has_come.done() or has_come.set_result(None))
     await has_come
+
+
+@lru_cache(maxsize=100_000)
+def _matches(topic, topics):
+    """Remember each result: validating both anew would take most of a long play."""
+    return aiomqtt.Topic(topic).matches(topics)
 
 
 class MemoryBroker:
@@ -50,7 +57,7 @@ class MemoryBroker:
         elif retain:
             self.kept.pop(topic, None)
         for client in self.clients:
-            if any(aiomqtt.Topic(topic).matches(topics) for topics in client.topics):
+            if any(_matches(topic, topics) for topics in client.topics):
                 client.receive(topic, payload, is_kept=False)
 
 
@@ -81,7 +88,7 @@ class MemoryClient:
         self._check_up()
         self.topics.append(topics)
         for topic, payload in list(self._broker.kept.items()):
-            if aiomqtt.Topic(topic).matches(topics):
+            if _matches(topic, topics):
                 self.receive(topic, payload, is_kept=True)
 
     async def unsubscribe(self, topics):
