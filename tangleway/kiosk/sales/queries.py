@@ -42,7 +42,12 @@ from tangleway.kiosk.sales.saved_sales import (
     id_hash_of,
     stay_after,
 )
-from tangleway.kiosk.sales.second_drivers import admits_second_driver, has_claim, is_second_driver
+from tangleway.kiosk.sales.second_drivers import (
+    admits_second_driver,
+    has_claim,
+    is_second_driver,
+    overtakes,
+)
 from tangleway.negotiation import Service
 from tangleway.runtime import Runtime
 
@@ -336,7 +341,8 @@ class SaleQueries:
 
         That is the outlet's user, or a sale for the same cable that waits for its rest. Otherwise a
         stranger's waiting purchase could get between the two parts of an interrupted charge. A
-        second driver waits for that sale, too, until it is suspended and waits in turn.
+        second driver waits for that sale, too, until it is suspended and waits in turn, and for a
+        driver who has paid later in the same gap.
         """
         sale = live.charge
         others = [
@@ -352,7 +358,13 @@ class SaleQueries:
             and not (each.sale.suspended_us and is_second_driver(live, each))
         ]
         seconds = [each for each in others if has_claim(each, live, self._clock.now_us())]
-        return next(iter(users + seconds + ([] if sale.charged_until_us else interrupted)), None)
+        ahead = users + seconds + ([] if sale.charged_until_us else interrupted)
+        return next(iter(ahead + self.later_drivers(live)), None)
+
+    def later_drivers(self, live: LiveSale) -> list[LiveSale]:
+        """Return the sales that go before a second driver's, because they were paid after it."""
+        quote = live.sale.quote
+        return [each for each in self.sales_at(quote.seller, quote.place) if overtakes(each, live)]
 
     def charged_meanwhile(self, live: LiveSale) -> ChargeSale | None:
         """Return another payer's charge that has used a purchase's outlet since its payment.

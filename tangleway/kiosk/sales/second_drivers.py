@@ -4,6 +4,8 @@ Such a purchase waits until the site sees the outlet again. If the first car is 
 *suspends* the first purchase, whose payer pays only up to the gap. The second payer may be a
 stranger who only wants to end that charge. So if the second purchase ends within `SUSPENDED_US`,
 the first one resumes, as a gift of the site. Otherwise it ends.
+
+If several drivers pay in one gap, the last one goes first: the others' cars have probably left.
 """
 
 from msgspec.structs import replace
@@ -57,6 +59,19 @@ def has_claim(live: LiveSale, first: LiveSale, now_us: int) -> bool:
     if not first.charge.suspended_us or live.is_ending or not is_second_driver(live, first):
         return False
     return bool(live.sale.dialogue) or now_us < first.charge.suspended_us + HANDOVER_US
+
+
+def overtakes(later: LiveSale, live: LiveSale) -> bool:
+    """Return whether a driver has paid after a second driver whose cable nobody has seen yet."""
+    sale = live.charge
+    if not sale.quote.takes_over_us or sale.plug_in or sale.dialogue or sale.is_takeover_confirmed:
+        return False
+    other = later.sale
+    if not isinstance(other, ChargeSale) or later.is_ending or other.payer == sale.payer:
+        return False
+    if other.quote.free_outlets:  # That tap may be meant for another outlet.
+        return False
+    return other.quote.takes_over_us > 0 and other.began_us > sale.began_us
 
 
 async def suspend(journal: Journal, first: LiveSale, *, tried_us: int, now_us: int) -> None:

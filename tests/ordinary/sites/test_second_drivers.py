@@ -60,6 +60,18 @@ def test_second_driver_pays_only_for_the_own_car_if_the_node_is_down_after_the_g
     assert (record.visits[stays[1]].paid == 0) == bool(leaves_s)
 
 
+@pytest.mark.parametrize(
+    ("driver", "kind"), slow_after(1, [("own", "reboot"), ("ocpp16", "fault"), ("keba", "reboot")])
+)
+def test_last_of_two_drivers_who_pay_in_one_gap_gets_the_outlet(driver, kind):
+    gone = Stay(1, 160, leaves_s=230, plugs_first=True)
+    last = Stay(1, 260, plugs_first=True)
+    stays = Stay(1, 0, leaves_s=130), gone, last
+    record = played_rightly(site(driver, *stays, troubles=[Trouble(kind, 1, 100, 220)], for_s=300))
+    assert record.visits[gone].paid == record.visits[gone].held == 0
+    assert record.visits[last].paid > 0.1
+
+
 def test_first_drivers_stop_does_not_end_the_charge_of_a_driver_who_has_paid_after_the_gap():
     async def steps(at):
         await at.start_charge()
