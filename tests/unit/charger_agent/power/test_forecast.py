@@ -142,6 +142,24 @@ def test_visitors_car_waits_and_shares_the_power_if_a_waiting_car_leaves_it_no_w
     assert not hurried
 
 
+@pytest.mark.parametrize(
+    ("takes_turns", "stays_h", "start_h"),
+    [
+        pytest.param(False, 6, 1, id="equal shares"),
+        pytest.param(True, 6, 0, id="turns"),
+        pytest.param(False, 5, 0, id="late with equal shares"),
+    ],
+)
+def test_visitors_car_gets_the_start_that_its_form_has_shown_unless_it_would_be_late(
+    takes_turns, stays_h, start_h
+):
+    cars = [CarLoad(11_000, 66_000, 16 * HOUR, "1"), CarLoad(11_000, 22_000, stays_h * HOUR, "2")]
+    told = {"planned_s": {"1": HOUR, "2": None}, "expecting": ["2"], "takes_turns": takes_turns}
+    starts_s, *_ = plan(cars, NIGHT[12:], site_w=11_000, **told)
+    assert starts_s["1"] == HOUR
+    assert starts_s.get("2", 0) == start_h * HOUR
+
+
 @pytest.mark.parametrize(("told_h", "start_h"), [(2, 4), (6, 6), (13, 4)])
 def test_car_gives_up_the_start_that_it_was_told_only_for_a_cheaper_one(told_h, start_h):
     car = CarLoad(11_000, 11_000, 20 * HOUR, "1")
