@@ -72,7 +72,7 @@ def test_car_that_would_be_late_starts_early_and_its_page_says_so():
     assert "started earlier" in looks[-1].text
 
 
-@pytest.mark.seeds(*slow_after(1, (30, 14, 879030, 879108, 879131, 879248)))
+@pytest.mark.seeds(*slow_after(1, (30, 14, 879030, 879108, 879131, 879248, 879624)))
 def test_each_bill_of_a_generated_site_with_night_prices_keeps_to_its_plan(seed):
     played_rightly(plan_of("sites_at_night", seed))
 
