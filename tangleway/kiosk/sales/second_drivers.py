@@ -5,7 +5,9 @@ Such a purchase waits until the site sees the outlet again. If the first car is 
 stranger who only wants to end that charge. So if the second purchase ends within `SUSPENDED_US`,
 the first one resumes, as a gift of the site. Otherwise it ends.
 
-If several drivers pay in one gap, the last one goes first: the others' cars have probably left.
+A second driver's own car may leave in that gap, too. So until the site has seen a cable for such a
+purchase, whoever pays later goes first. Afterwards it has the rest of the gap as its own, and can
+be suspended in turn.
 """
 
 from msgspec.structs import replace
@@ -22,6 +24,10 @@ SUSPENDED_US = 10 * S_PER_MINUTE * US_PER_S
 
 HANDOVER_US = 2 * S_PER_MINUTE * US_PER_S
 """How long it leaves the outlet to a second purchase that gets no agreement. [µs]"""
+
+LEFT_FREE_US = 2 * S_PER_MINUTE * US_PER_S
+"""How long a second driver's purchase leaves an empty outlet to the next driver. It cannot wait
+longer, because some outlets accept no cable without an agreement. [µs]"""
 
 REPORT_US = 30 * US_PER_S
 """How long after an outage a site may need to report the gap, or the cable. [µs]"""
@@ -71,7 +77,21 @@ def overtakes(later: LiveSale, live: LiveSale) -> bool:
         return False
     if other.quote.free_outlets:  # That tap may be meant for another outlet.
         return False
-    return other.quote.takes_over_us > 0 and other.began_us > sale.began_us
+    return other.began_us > sale.began_us
+
+
+def leaves_outlet_free(live: LiveSale, now_us: int, *, blind_by_us: int) -> bool:
+    """Return whether a second driver's purchase waits for a cable instead of buying blindly.
+
+    Its car may have left in the gap. A blind purchase would then lock the next driver out, and
+    use up the only start that some stations have for that driver's cable.
+
+    Args:
+        blind_by_us: The latest time for a blind purchase. [µs since the Unix epoch]
+    """
+    if not (live.sale.quote.takes_over_us and live.charge.is_from_page):
+        return False
+    return now_us < min(live.found_empty_us + LEFT_FREE_US, blind_by_us - REPORT_US)
 
 
 async def suspend(journal: Journal, first: LiveSale, *, tried_us: int, now_us: int) -> None:

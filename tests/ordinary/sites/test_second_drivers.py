@@ -7,7 +7,7 @@ from tests.ordinary.sites.judge import findings
 from tests.ordinary.sites.one_driver import BADGE, play
 from tests.ordinary.sites.page_judge import WAIVER
 from tests.ordinary.sites.plan import PRICE, Device, Plan, Stay, Trouble
-from tests.ordinary.sites.scripted import FULL_W, played_rightly, site
+from tests.ordinary.sites.scripted import EVEREST, FULL_W, played_rightly, site
 from tests.support.shares import slow_after
 from tests.visits.virtual_time import wait
 
@@ -69,6 +69,32 @@ def test_last_of_two_drivers_who_pay_in_one_gap_gets_the_outlet(driver, kind):
     stays = Stay(1, 0, leaves_s=130), gone, last
     record = played_rightly(site(driver, *stays, troubles=[Trouble(kind, 1, 100, 220)], for_s=300))
     assert record.visits[gone].paid == record.visits[gone].held == 0
+    assert record.visits[last].paid > 0.1
+
+
+def test_second_driver_does_not_pay_for_a_car_that_came_while_the_site_was_down():
+    gone = Stay(1, 160, leaves_s=240, plugs_first=True)
+    last = Stay(1, 260, plugs_first=True)
+    troubles = [Trouble("link down", 1, 100, 190), Trouble("site restart", 1, 220, 80)]
+    plan = site("ocpp201", Stay(1, 0, leaves_s=130), gone, last, troubles=troubles, for_s=300)
+    record = played_rightly(plan)
+    assert record.visits[gone].has_paid
+    assert record.visits[gone].paid == 0
+    assert record.visits[last].paid > 0.1
+
+
+@pytest.mark.parametrize("plugs_first", [False, True])
+def test_second_driver_who_has_left_in_the_gap_leaves_the_outlet_to_the_next(plugs_first):
+    """A station that refuses limits must stop for a handover, and EVerest starts only once."""
+    gone = Stay(1, 160, leaves_s=230, plugs_first=True)
+    last = Stay(1, 290, plugs_first=plugs_first)
+    troubles = [Trouble("link down", 1, 100, 160)]
+    if not plugs_first:  # Otherwise the cable may be the waiting purchase's, so it is handed over.
+        troubles.append(Trouble("limits refused", 1, 240, 140))
+    stays = Stay(1, 0, leaves_s=130), gone, last
+    record = played_rightly(site("ocpp201", *stays, troubles=troubles, habits=EVEREST))
+    assert record.visits[gone].has_paid
+    assert record.visits[gone].paid == 0
     assert record.visits[last].paid > 0.1
 
 
