@@ -38,7 +38,7 @@ FADING = 3.0
 
 WORKERS = 2
 
-LOADING_S = 2.0
+LOADING_S = 0.6
 """The cost of a test file beyond its recorded time; a new one has only this. [processor s]"""
 
 HISTORY_MAX = 30
@@ -73,6 +73,13 @@ def changed_names(file, revision, root):
     return names
 
 
+def changed_words(file, revision, root):
+    """Return the words of a file's changed lines."""
+    lines = git("diff", "-U0", "--merge-base", revision, "--", file, root=root).splitlines()
+    changed = (line for line in lines if re.match(r"[-+](?![-+])", line))
+    return {word for line in changed for word in re.findall(r"[a-z]{4,}", line.lower())}
+
+
 def committed_together(file, root):
     """Return the test files that were committed with a file. Large commits count less."""
     log = ["log", f"-{HISTORY_MAX}", "--full-diff", "--name-only", "--format=%x00", "--", file]
@@ -100,6 +107,9 @@ def relevance_for(file, graph, revision, root=ROOT):
             word = re.compile(rf"\b{name}\b")
             users = [each for each in distances if word.search(graph.texts[each])]
             relevance.update({each: min(1, 5 / len(users)) for each in users})
+        for word in changed_words(file, revision, root) - {"test", "tests"}:
+            named = [each for each in distances if word in each.stem.split("_")]
+            relevance.update({each: min(0.5, 2.5 / len(named)) for each in named})
     return Counter({each: relevance[each] for each in tests if each in relevance})
 
 
