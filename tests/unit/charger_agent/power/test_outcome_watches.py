@@ -119,12 +119,13 @@ async def test_overload_counts_after_five_minutes_and_beyond_a_high_voltage(ampe
     assert (overload and overload.kind) == kind
 
 
-async def test_overload_of_a_circuit_names_it():
+async def test_overload_of_a_circuit_names_it_and_its_outlets():
     outlets = tuple(OutletSettings(name=it, power_w_max=32 * A, circuit="row") for it in "ab")
     row = CircuitSettings(name="row", power_w_max=16 * A)
     bench = await with_two_cars(PowerBench(63, outlets=outlets, circuits=(row,)))
 
-    assert (await overload_after(bench, 12, 12, minutes=5)).circuit == "row"
+    overload = await overload_after(bench, 12, 12, minutes=5)
+    assert (overload.circuit, sorted(overload.outlets)) == ("row", ["a", "b"])
 
 
 async def test_power_above_the_grid_operators_limit_is_an_overload():

@@ -90,6 +90,13 @@ def test_unused_part_of_a_prepayment_does_not_count_as_revenue():
     assert model.sessions["d1"].cost == 10_000
 
 
+def test_ended_session_shows_what_was_paid_instead_of_its_last_running_cost():
+    model = model_of(session(1, "settled", by="berta", ended=True, paid=180_000))
+    model.sessions["d1"].running_cost = 150_000
+
+    assert model.sessions["d1"].cost == 180_000
+
+
 def test_status_counts_charging_outlets_from_their_power_even_without_session_messages():
     outlets, powers_w = dict.fromkeys("123", "occupied"), {"1": 11_000, "2": 7_400, "3": 0}
     model = model_of(
