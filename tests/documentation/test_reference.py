@@ -6,6 +6,7 @@ import tomllib
 
 import pytest
 
+from tangleway.dashboard.town_viewer import SteppedTown
 from tangleway.settings import UNITS, quantity
 from tests.documentation.generated import FOLDER
 from tests.documentation.reference.keys import toml, written_quantity
@@ -31,6 +32,13 @@ def test_every_key_option_and_field_in_the_reference_has_a_description(name: str
     rows = [cells(line) for line in lines if line.startswith("| `")]
     assert rows
     assert [row[0] for row in rows if not row[-1] or row[-1].startswith("[")] == []
+
+
+def test_python_reference_shows_no_member_that_only_the_dashboard_and_commands_use() -> None:
+    town = (FOLDER / "python.md").read_text("utf-8").split("### `Town`")[1].split("###")[0]
+    shown = set(re.findall(r"(?m)^\| `(\w+)", town))
+    inner = {*vars(SteppedTown), "recording_trouble"} - {"time_s", "has_ended", "warnings", "save"}
+    assert shown & inner == set()
 
 
 @pytest.mark.parametrize("name", KEY_PAGES[:2])

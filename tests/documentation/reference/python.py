@@ -21,8 +21,17 @@ ENTRY = re.compile(r"^    (\w+): (.*(?:\n     .*)*)", re.MULTILINE)
 
 HEADS = {"Args": ("argument", "meaning"), "Raises": ("error", "when")}
 
-INNER_METHODS = ("dashboard_model(", "outcome(", "seconds(", "plan(", "watch(", "change_at(")
-"""The methods of a town that only the command line and the dashboard use."""
+INNER_MEMBERS = (
+    "change_at(",
+    "dashboard_model(",
+    "outcome(",
+    "plan(",
+    "recording_trouble",
+    "run_slice(",
+    "seconds(",
+    "watch(",
+)
+"""The members of a town that only the command line and the dashboard use."""
 
 LEDGER_NAMES = """
     KeyPair KeyPair.generate KeyPair.from_seed KeyPair.public_key
@@ -106,7 +115,7 @@ def _class(cls: type) -> str:
     public = (
         (f"`{name}`", " or ".join(f"`{each}`" for each in kind.split(" | ")), text)
         for name, kind, text in rows
-        if not name.startswith(("_", *INNER_METHODS))
+        if not name.startswith(("_", *INNER_MEMBERS))
     )
     return page(
         f"### `{cls.__name__}`", prose(about(cls)), table(("name", "type", "meaning"), public)
