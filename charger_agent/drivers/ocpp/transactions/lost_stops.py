@@ -87,6 +87,10 @@ class LostStops:
         running = connector.transaction
         return running is not None and running.id == self._watched.get(connector.number)
 
+    async def ended_transactions(self) -> set[str]:
+        """Return the transactions that count as ended, and whose stop messages have not come."""
+        return set(await self._load())
+
     def process_samples(self, connector: Connector, samples: list[Sample]) -> None:
         """Take new values that name a transaction as a sign of it, if a cable is in."""
         waited_us = self._station.connection.waited_us
