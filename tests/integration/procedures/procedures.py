@@ -15,11 +15,12 @@ from typing import NamedTuple
 
 from aiohttp import web
 
+from tangleway.runtime import read_sessions
 from tests.integration.support.certificates import make_certificate
 from tests.integration.support.whole_site import released_sources
 from tests.released.releases import LAST_RELEASE
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, checkout
-from tests.support.owners.busy_site import KWH, MEMBER, TOLL
+from tests.support.owners.busy_site import CARD, KWH, MEMBER, TOLL
 from tests.support.owners.judge import ROUNDING
 from tests.support.owners.terminal import COMMAND_POLL_S
 from tests.support.processes import forked_process
@@ -29,6 +30,7 @@ from tests.support.processes.servers import four_ports, free_port
 RESTART = "restart"
 TIME_TARIFF = r'\[\{ kind = "time".*\]'
 FLAT_TARIFF = '[{ kind = "flat", price = "5" }]'
+LINKED_BADGE = "9F00C1D2"
 PLACE_CHANGED = "operator has removed or changed this place"
 
 
@@ -656,33 +658,103 @@ async def stripe_key(site):
     assert await site.until(lambda: site.stripe.latest.kept)
     cost = (site.meter_wh("CP2", 1) - before_wh) / 1000 * KWH
     assert abs(site.stripe.latest.kept / 100 - cost) <= ROUNDING
-    site.expected.paid_by_bank = site.stripe.latest.kept / 100
+    site.expected.paid_by_others = site.stripe.latest.kept / 100
 
 
 # Versions.
 
 
 async def _with_last_release(site):
+    """Create the site again, this time with the last release, which also runs it."""
     site.released = site.environment | {
         "PYTHONPATH": str(released_sources(LAST_RELEASE, site.root / "sources"))
     }
     site.today, site.environment = site.environment, site.released
+    shutil.rmtree(site.folder)
+    await site.create()
+
+
+def _saved_charges(site):
+    """Return the charges that have a reading in the journal, which lags behind the meters."""
+    return [each for each in read_sessions(site.folder / "data/journal.db") if each.quantity]
+
+
+async def _link_badge(site):
+    """Link a badge to a new prepaid card at outlet 3, and return the phone of its owner."""
+    phone = await site.phone()
+    await phone.load(f"{site.page}/card/{phone.code}")
+    await phone.tap()
+    assert await site.shows(phone, "Link a card or car", "3"), phone
+    await phone.tap(action="/link", limit="100")
+    await site.at("CP2", f"tap 1 {LINKED_BADGE}")
+    assert await site.shows(phone, "Was that yours"), phone
+    assert "It is linked" in await phone.tap(), phone
+    return phone
+
+
+async def _begin_linked_charge(site):
+    """Start a charge at outlet 3 with the linked badge, and return the meter before it."""
+    before_wh = site.meter_wh("CP2", 1)
+    await site.at("CP2", "plug 1")
+    await site.at("CP2", f"tap 1 {LINKED_BADGE}")
+    assert await site.draws("CP2", 1), "the linked badge starts no charge"
+    return before_wh
+
+
+async def _spent(site, phone):
+    """Wait until a prepaid card has no open sale, and return what it has paid. [euros]"""
+
+    async def idle_card():
+        cards = (await site.ask("kiosk cards")).get("cards", ())
+        return next((it for it in cards if it["number"] == phone.number and not it["held"]), None)
+
+    card = await site.until(idle_card, every_s=COMMAND_POLL_S)
+    assert card, "the card's money stays reserved"
+    return CARD - card["balance"] / 1e6
+
+
+async def _end_linked_charge(site, before_wh):
+    """Unplug at outlet 3, and check that the linked card has paid for this energy, too."""
+    await site.at("CP2", "unplug 1")
+    cost = (site.meter_wh("CP2", 1) - before_wh) / 1000 * KWH
+    spent = await _spent(site, site.badge_owner)
+    assert abs(spent - site.expected.paid_by_others - cost) <= ROUNDING, (spent, cost)
+    site.expected.paid_by_others = spent
 
 
 @procedure("operating/upgrade.md", _with_last_release)
 async def upgrade(site):
+    """A linked badge pays for a charge that runs during the upgrade, and for a later one."""
+    site.badge_owner = await _link_badge(site)
+    before_wh = await _begin_linked_charge(site)
+    assert await site.until(lambda: len(_saved_charges(site)) == 3)
     site.environment = site.today
     await site.do(f"backup . -o {site.root / 'backup'}")
+    site.backed_up_s = time.monotonic()
+    site.linked_cost_in_backup = (site.meter_wh("CP2", 1) - before_wh) / 1000 * KWH
     await site.stop()
     await site.start()
+
+    assert await site.draws("CP2", 1), "the linked badge's charge does not continue"
+    await _end_linked_charge(site, before_wh)
+    await _end_linked_charge(site, await _begin_linked_charge(site))
 
 
 @procedure("operating/upgrade.md", _with_last_release)
 async def roll_back(site):
+    """Open sales are billed up to the backup, the link still pays, and later sales are missing."""
     await upgrade(site)
     assert await site.draws("CP1", 1)
     await site.stop()
     site.folder.rename(site.root / "renamed")
-    await _restore(site)
+    free_s = time.monotonic() - site.backed_up_s
+    await site.do("restore backup", cwd=site.root)
     site.environment = site.released
     await site.start()
+    site.entered_s = tuple(each + free_s for each in site.entered_s)
+    site.expected.is_restored = True
+    site.expected.alerts.add("cars-to-check")
+
+    site.expected.paid_by_others = await _spent(site, site.badge_owner)
+    assert 0 < site.expected.paid_by_others <= site.linked_cost_in_backup + ROUNDING
+    await _end_linked_charge(site, await _begin_linked_charge(site))

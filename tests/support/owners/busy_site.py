@@ -75,7 +75,7 @@ class Expected:
     """The parked car's bill, if it does not depend on the time. [euros]"""
     refunded: float = 0
     """What `site.later` has got back. [euros]"""
-    paid_by_bank: float = 0
+    paid_by_others: float = 0
     """What further customers have paid. [euros]"""
     past_sales_change: bool = False
 

@@ -183,7 +183,7 @@ async def _wrong_books(site, due):
 
     rows = await site.export()
     exported = sum(float(each["EUR"]) - float(each["given back"]) for each in rows)
-    paid["bank"] = site.expected.paid_by_bank
+    paid["others"] = site.expected.paid_by_others
     if abs(exported - sum(paid.values())) > ROUNDING:
         found.append(f"the export has {exported:.2f}, but customers paid {sum(paid.values()):.2f}")
     kept = () if site.expected.past_sales_change else site.past_sales

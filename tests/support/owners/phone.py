@@ -26,9 +26,15 @@ class Phone:
     async def load(self, url=""):
         return await self._send("GET", url or self.url)
 
-    async def tap(self, *, button="", **typed):
-        """Send the page's first form that is not for bank cards, or the one with a named button."""
+    async def tap(self, *, button="", action="", **typed):
+        """Send the page's first form that is not for bank cards.
+
+        Args:
+            button: Send the form with a button of this name instead.
+            action: Consider only forms whose address ends with this.
+        """
         forms = re.finditer(r'(?s)<form method="post"(?: action="([^"]+)")?.*?</form>', self.html)
+        forms = (each for each in forms if (each[1] or "").endswith(action))
         wanted = f'name="{button or "bank"}"'
         form = next((each for each in forms if (wanted in each[0]) == bool(button)), None)
         if not form:
