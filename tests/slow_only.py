@@ -64,6 +64,9 @@ EXCEPTIONS = {
     "They repeat on an image of an ext4 disk what every check does on a tmpfs": (
         "test_charge_ends_and_parked_car_leaves_after_root_has_filled_an_ext4_disk",
     ),
+    "They replay the drive example in real time, between two versions": (
+        "test_real_car_pays_gate_car_park_site_and_gantry_if_one_side_is_of_the_last_release",
+    ),
     "They play the demo once more": (
         "test_demo_sells_charging_parking_and_tolls_without_the_add_on_packages",
     ),

@@ -6,12 +6,19 @@ copy without it, such as an unpacked archive, has none: there the tests are skip
 
 import asyncio
 import os
+import re
+import shutil
+import sqlite3
+import subprocess
 import sys
+import time
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from decimal import Decimal
+from functools import partial
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from ledger_core import TOKEN, KeyPair
@@ -30,8 +37,11 @@ from tests.integration.support.charging_street import (
 from tests.integration.support.mill import card_of
 from tests.integration.support.whole_site import owner_in, released_sources
 from tests.released.releases import LAST_RELEASE
+from tests.support.patience import until
 from tests.support.processes.running_command import run_here
 from tests.support.processes.servers import NETWORK, PATIENCE_S, live_node
+from tests.support.shares import slow_after
+from vehicle_agent.simulated.progress import NOTE, Progress
 
 PROJECT = Path(__file__).parents[3]
 
@@ -47,7 +57,7 @@ network = "{network}"
 key_file = "{name}.key"
 journal = "{name}.db"
 receipts = "{name}-receipts"
-clock = {{ speed = {speed} }}
+clock = {{ speed = {speed}, epoch_us = {epoch_us} }}
 ledger = {{ endpoint = "{endpoint}", node_key = "{node_key}" }}
 broker = {{ url = "{broker}" }}
 """
@@ -67,11 +77,66 @@ pricing = { load_percent = 0, tariff = { elements = [{ kind = "energy", price = 
 outlets = [{ name = "1", power_w_max = 11000 }, { name = "2", power_w_max = 11000 }]
 """
 
+TOLL = 600_000
+PARKED_SECOND = 1_000
+"""The prices of a crossing and of a simulated second of parking. [base units]"""
+
+PARKED_S = 60
+SERVICE_S = 60
+"""How long a car parks, and how long it takes to pass a gate with a queue. [simulated s]"""
+
+PARKER = f"""
+place = "mill"
+itinerary = [{{ step = "park", near = "mill", duration_s = {PARKED_S}, budget = 4000000 }}]
+road = {{ places = [{{ name = "mill", position_m = [0, 0] }}], roads = [] }}
+"""
+
+CAR_PARK = f"""
+position_m = [0, 0]
+bays = 2
+pricing.tariff.elements = [{{ kind = "time", price = {3_600 * PARKED_SECOND}, whole_stay = true }}]
+"""
+
+COMMUTER = """
+place = "west"
+itinerary = [{{ step = "drive", to = "east" }}]
+
+[road]
+places = [
+    {{ name = "west", position_m = [0, 0] }},
+    {{ name = "east", position_m = [600, 0] }},
+    {{ name = "ring", position_m = [300, 20000] }},
+]
+roads = [
+    {{ ends = ["west", "east"] }},
+    {{ ends = ["west", "ring"] }},
+    {{ ends = ["ring", "east"] }},
+]
+
+[[road.gates]]
+name = "bridge"
+ends = ["west", "east"]
+at_m = 300
+{gate}
+"""
+"""The long way round is free, so the car compares routes by the gate's toll and wait."""
+
+GATE = f"""
+position_m = [300, 0]
+pricing.classes.car = {TOLL}
+"""
+
+DRIVE = """
+import os, runpy, sys
+os.environ["PYTHONPATH"] = sys.argv[1]
+runpy.run_path("drive.py")
+"""
+"""Runs the example's car with this Python's sources, and its sellers and ledger with others."""
+
 
 @pytest.fixture
 async def bank(tmp_path: Path) -> AsyncIterator[Bank]:
-    """Yield the bank of a public ledger: a private one refuses the last release."""
-    with live_node(tmp_path / "node", settings="public = true\n") as node:
+    with live_node(tmp_path / "node") as node:
         yield await Bank.open(node)
 
 
@@ -83,12 +148,13 @@ def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @asynccontextmanager
 async def agent_process(
-    package: str, sources: Path, config: Path
+    package: str, sources: Path, config: Path, *others: Path
 ) -> AsyncIterator[asyncio.subprocess.Process]:
-    """Run an agent from some version's sources for the length of a block."""
+    """Run agents of one kind from some version's sources for the length of a block."""
+    options = [word for each in (config, *others) for word in ("--config", each)]
     with config.with_suffix(".log").open("wb") as log:
         process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", package, "--config", config),
+            *(sys.executable, "-m", package, *options),
             cwd=sources,
             env=os.environ | {"PYTHONPATH": str(sources)},
             stdout=log,
@@ -102,13 +168,16 @@ async def agent_process(
             await process.wait()
 
 
-def written(folder: Path, bank: Bank, broker: str, *, name: str, more: str) -> Path:
+def written(
+    folder: Path, bank: Bank, broker: str, *, name: str, more: str, epoch_us: int = 0
+) -> Path:
     """Write the settings of an agent as users of the last release have them."""
     config = folder / f"{name}.toml"
     common = COMMON.format(
         name=name,
         network=NETWORK,
         speed=SPEED,
+        epoch_us=epoch_us,
         endpoint=bank.node.endpoint,
         node_key=bank.node.node_key.hex(),
         broker=broker,
@@ -117,10 +186,28 @@ def written(folder: Path, bank: Bank, broker: str, *, name: str, more: str) -> P
     return config
 
 
+async def until_ready(config: Path) -> None:
+    log = config.with_suffix(".log")
+    await until(lambda: '"ready"' in log.read_text("utf-8"), f"the start of {config.stem}")
+
+
+def last_progress(journal: Path) -> Progress:
+    """Return where and when a car has ended its itinerary."""
+    with closing(sqlite3.connect(journal)) as file:
+        (note,) = file.execute("SELECT value FROM note WHERE name = ?", [NOTE]).fetchone()
+    return msgspec.json.decode(note, type=Progress)
+
+
 async def balances(bank: Bank, *keys: KeyPair) -> list[int]:
+    """Return each account's balance, which a private ledger shows to its owner."""
     node = bank.node
-    async with LedgerClient(node.endpoint, node_key=node.node_key, timeout_s=PATIENCE_S) as client:
-        return [(await client.account(key.public_key)).balance for key in keys]
+    found = []
+    for key in keys:
+        async with LedgerClient(
+            node.endpoint, node_key=node.node_key, key_pair=key, timeout_s=PATIENCE_S
+        ) as client:
+            found.append((await client.account(key.public_key)).balance)
+    return found
 
 
 @pytest.mark.parametrize("released", ["car", "site"])
@@ -143,6 +230,85 @@ async def test_car_charges_and_pays_if_it_or_the_site_is_of_the_last_release(
     left, has = await balances(bank, *keys)
     full_price = ENERGY_WH * ENERGY_PRICE // 1_000
     assert full_price * 3 // 4 < has - TOKEN == FUNDS - left <= full_price, "cars bargain a little"
+
+
+@pytest.mark.parametrize("released", slow_after(1, ["car", "car park"]))
+async def test_car_parks_and_pays_if_it_or_the_car_park_is_of_the_last_release(
+    bank: Bank, tmp_path: Path, sources: Path, released: str
+) -> None:
+    versions = {"car": PROJECT, "car park": PROJECT} | {released: sources}
+    keys = _car_key(next(bank.numbers)), _site_key(next(bank.numbers))
+    write_key(tmp_path / "anna.key", keys[0])
+    write_key(tmp_path / "square.key", keys[1])
+    async with embedded_broker() as broker, asyncio.timeout(PATIENCE_S):
+        square = written(tmp_path, bank, broker, name="square", more=CAR_PARK)
+        anna = written(tmp_path, bank, broker, name="anna", more=PARKER)
+        async with agent_process("parking_agent", versions["car park"], square):
+            await until_ready(square)
+            began_s = time.monotonic()
+            async with agent_process("vehicle_agent", versions["car"], anna) as car:
+                assert await car.wait() == 0, anna.with_suffix(".log").read_text("utf-8")
+            longest_s = (time.monotonic() - began_s) * SPEED
+
+    left, has = await balances(bank, *keys)
+    assert has - TOKEN == FUNDS - left
+    assert PARKED_S * 3 // 4 < (FUNDS - left) / PARKED_SECOND <= longest_s, "cars bargain a little"
+
+
+@pytest.mark.parametrize("released", ["car", "gate"])
+@pytest.mark.parametrize("kind", slow_after(1, ["queue", "plain", "gantry with a queue"]))
+async def test_cars_pay_tolls_and_take_turns_if_they_or_the_gate_are_of_the_last_release(
+    bank: Bank, tmp_path: Path, sources: Path, released: str, kind: str
+) -> None:
+    versions = {"car": PROJECT, "gate": PROJECT} | {released: sources}
+    has_queue = "queue" in kind
+    gate = f"service_s = {SERVICE_S}\n" if has_queue else ""
+    gate += "gantry = true\n" if "gantry" in kind else ""
+    program = "scenarios.schema.queued_gate" if has_queue else "parking_agent.toll"
+    keys = {name: _car_key(next(bank.numbers)) for name in ("anna", "ben")}
+    keys["bridge"] = _site_key(next(bank.numbers))
+    for name, key in keys.items():
+        write_key(tmp_path / f"{name}.key", key)
+
+    async with embedded_broker() as broker, asyncio.timeout(PATIENCE_S):
+        write = partial(written, tmp_path, bank, broker, epoch_us=time.time_ns() // 1_000)
+        bridge = write(name="bridge", more=GATE + gate)
+        cars = [write(name=name, more=COMMUTER.format(gate=gate)) for name in ("anna", "ben")]
+        async with agent_process(program, versions["gate"], bridge):
+            await until_ready(bridge)
+            async with agent_process("vehicle_agent", versions["car"], *cars) as process:
+                assert await process.wait() == 0, cars[0].with_suffix(".log").read_text("utf-8")
+
+    assert await balances(bank, *keys.values()) == [FUNDS - TOLL, FUNDS - TOLL, TOKEN + 2 * TOLL]
+    anna, ben = (last_progress(each.with_suffix(".db")) for each in cars)
+    assert (anna.place, ben.place) == ("east", "east")
+    if has_queue:
+        assert abs(anna.noted_s - ben.noted_s) == pytest.approx(SERVICE_S, rel=0.5)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("released", ["car", "street"])
+def test_real_car_pays_gate_car_park_site_and_gantry_if_one_side_is_of_the_last_release(
+    tmp_path: Path, sources: Path, released: str
+) -> None:
+    versions = {"car": PROJECT, "street": PROJECT} | {released: sources}
+    folder = shutil.copytree(versions["car"] / "examples/drive", tmp_path / "drive")
+
+    done = subprocess.run(
+        [sys.executable, "-c", DRIVE, versions["street"]],
+        cwd=folder,
+        env=os.environ | {"PYTHONPATH": str(versions["car"])},
+        capture_output=True,
+        text=True,
+    )
+
+    assert done.returncode == 0, done.stdout + done.stderr
+    (policy,) = folder.glob("run-*/policy.toml")
+    receipts = re.findall("^Receipt: (.*)", done.stdout, re.MULTILINE)
+    assert len(receipts) == 4
+    for receipt in receipts:
+        assert run_here("receipt", "verify", "--policy", policy, folder / receipt).returncode == 0
 
 
 async def test_card_buys_at_the_named_outlet_of_a_site_of_the_last_release(
