@@ -51,18 +51,27 @@ def run(command):
 
 @contextmanager
 def running(command, shows=""):
-    """Run a command in a terminal during a `with` block, which begins when it shows a text."""
+    """Run a command in a terminal during a `with` block, which begins when it shows a text.
+
+    Yields a function that types keys, and waits for another text.
+    """
     ours, theirs = pty.openpty()
     words = shlex.split(command, comments=True)
+    end_s = time.monotonic() + TIMEOUT_S
+
+    def press(keys, *, shows):
+        os.write(ours, keys.encode())
+        shown = b""
+        while shows.encode() not in shown:
+            if process.poll() is not None or time.monotonic() > end_s:
+                sys.exit(f"{shown.decode(errors='replace')}\nfailed: {command}")
+            shown += read(ours)
+
     with subprocess.Popen(words, stdin=theirs, stdout=theirs, stderr=theirs) as process:
-        shown, end_s = b"", time.monotonic() + TIMEOUT_S
         try:
-            while shows.encode() not in shown:
-                if process.poll() is not None or time.monotonic() > end_s:
-                    sys.exit(f"{shown.decode(errors='replace')}\nfailed: {command}")
-                shown += read(ours)
+            press("", shows=shows)
             sys.stderr.write(f"started  {command}\n")
-            yield
+            yield press
         finally:
             process.terminate()
             while process.poll() is None and time.monotonic() < end_s + TIMEOUT_S:
@@ -109,11 +118,19 @@ def follow_readme(programs):
                 run(line)
 
 
+def steer_district():
+    """Open the README's district, and the form that changes a price."""
+    command = re.search(r"^\.venv/bin/(tangleway simulate .*)", README, re.MULTILINE)[1]
+    with running(command, "Tangle") as press:
+        press("p", shows="Change a price")
+
+
 def run_readme_code():
-    """Run the README's Python code, whose last comment is its output."""
-    code = re.search(r"```python\n(.*?)```", README, re.DOTALL)[1]
+    """Run the README's Python code, whose last comment is its output, and which saves a page."""
+    code = "".join(re.findall(r"```python\n(.*?)```", README, re.DOTALL))
     Path("agent.py").write_text(code, "utf-8")
-    assert run("python agent.py") == code.rpartition("# ")[2]
+    assert run("python agent.py") == re.findall("# (.*\n)", code)[-1]
+    assert "peak toll" in Path("council.html").read_text("utf-8")
 
 
 def sell_a_car_wash():
@@ -129,6 +146,7 @@ def main(wheel, uv, *, with_examples):
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
         install(wheel, folder, uv, LOWEST_EXTRAS if uv else "")
         run("tangleway demo")
+        steer_district()
         run_readme_code()
         if not with_examples:
             with ExitStack() as programs:
