@@ -23,7 +23,7 @@ def draw(folder: Path) -> None:
 async def _draw_screen(app: DashboardApp) -> None:
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("0")
-        await sees(app, "1 alert", "car waits", "today")
+        await sees(app, "2 alerts", "car waits", "today")
         await pilot.press("down", "down", "down")
         await pilot.pause()
         save_svg("dashboard_parking.svg", app.export_screenshot(title="tangleway dashboard"))

@@ -15,7 +15,9 @@ from docs.pictures.terminal import FOLDER, save_svg, shown_by
 from ledger_core.units import US_PER_S
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.recording import Recording
+from tangleway.dashboard.run_steering import TIME_REFUSALS
 from tangleway.dashboard.run_window import RunWindowApp
+from tangleway.dashboard.steering import RECORDED, Ability, Unsteered
 from tangleway.runtime import SystemClock
 from tests.support.processes.browser import browser
 
@@ -46,7 +48,9 @@ def draw(folder: Path) -> None:
     save_svg("run_report.svg", console.export_svg(title="tangleway demo: the summary"))
 
     moment = _during_a_charge(Recording(recording))
+    moment.steering = Unsteered({**TIME_REFUSALS, Ability.SAVE: "no change"})  # A live run's keys.
     asyncio.run(draw_screen(RunWindowApp(moment, folder), title="tangleway demo"))
+    moment.steering = RECORDED
     moment.seek(math.inf)
     asyncio.run(draw_screen(DashboardApp(moment, start="sessions"), title="tangleway dashboard"))
     (FOLDER / "run_page.png").write_bytes(asyncio.run(_screenshot(page)))
