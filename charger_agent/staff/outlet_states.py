@@ -111,7 +111,7 @@ def _view(
         is_closed=outlet.is_closed,
         power_w=power_w,
         is_power_estimated=power_w > 0 and outlet.name in site.seller.site.estimated,
-        is_power_unknown=not power_w and site.seller.overview.is_offline(outlet.name),
+        is_power_unknown=not power_w and site.seller.overview.is_unread(outlet.name),
         energy_wh=delivered_wh(sale) if sale else 0,
         cost=cost_so_far(sale) if sale else 0,
         who=who,
