@@ -32,7 +32,7 @@ from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.plan import PRICE, Stay
 from tests.ordinary.sites.record import Record, Row, Visit
 from tests.ordinary.sites.stations import StationBay
-from tests.ordinary.sites.swaps import IN_USE, NOTICED_S
+from tests.ordinary.sites.swaps import HAS_CHARGE, NOTICED_S
 from tests.ordinary.sites.wallboxes import WALLBOXES
 from tests.support.processes.kiosk_at_the_mill import new_card
 from tests.support.processes.servers import free_port
@@ -144,7 +144,7 @@ class Stage:
             await wait(30)
             await phone.open()
             # A site needs a while to notice an outage, and with it that a car may have left.
-            while stay.pays and IN_USE.search(visit.refusal):
+            while stay.pays and HAS_CHARGE.search(visit.refusal):
                 if story_s() > visit.tried_s + NOTICED_S + 30:
                     break
                 await self._pay(stay)

@@ -3,6 +3,8 @@
 import re
 
 IN_USE = re.compile("is in use")
+HAS_CHARGE = re.compile("is in use|If this is your car")
+"""The refusals at an outlet that has another's charge; one names the site's outage instead."""
 BEHIND = re.compile("was quicker|It is my car")
 
 REPLUG_S = 30
