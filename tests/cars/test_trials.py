@@ -52,6 +52,23 @@ async def test_trial_of_a_strangers_cable_costs_nothing_and_counts_as_unsold(roa
 
 
 @trip
+async def test_short_unreported_flow_costs_nothing_and_the_cable_still_charges_the_car_later(road):
+    """It may have been a stranger's car, or the own car's test before its timer."""
+    await road.site(start_fee=START_FEE)
+    car = await parked(road)
+    is_charging = car.is_charging
+    road.station.plug_in(1, 11_000, needs_wh=80)
+    car.outlet, car.is_charging = 1, lambda: False
+    await wait(12 * MINUTE)
+    assert any(line.startswith("Paid 0.00 tokens for 0.08 kWh") for line in car.lines), car.lines
+
+    car.is_charging = is_charging
+    road.station.plug_in(1, 11_000)
+    await wait(5 * MINUTE)
+    assert road.outlet(1).power_w
+
+
+@trip
 async def test_buyer_that_disowns_a_cable_after_hours_still_pays_for_that_time(road):
     await road.site(start_fee=START_FEE)
     await trial(road, await parked(road), 1)

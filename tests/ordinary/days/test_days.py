@@ -221,6 +221,15 @@ def test_car_that_has_charged_elsewhere_leaves_a_strangers_cable_once_it_reports
     assert ben.spent == 0
 
 
+@pytest.mark.parametrize("seed", slow_after(1, (885008, 885023)))
+def test_strangers_charge_that_ends_before_the_next_report_is_not_paid(seed):
+    anna = play(generated_day(seed))[0]
+    others = [each for each in anna.bills if each.seller == "mill" and each.is_disowned]
+    assert others
+    assert sum(each.paid for each in others) == 0
+    assert anna.got_wh > 5_000
+
+
 def test_car_that_reports_every_quarter_of_an_hour_pays_nothing_for_a_strangers_cable():
     car = CarPlan(
         source="home assistant", moving_s=0, parked_s=900, delay_s=20, battery_wh=20_000, seed=0.5
