@@ -30,6 +30,9 @@ HARMLESS_SHARE = 1.1
 """A load that a fuse carries for an hour, as a multiple of its rating. A breaker holds 1.13
 (IEC 60898-1)."""
 
+SAME_RISE_SHARE = 0.1
+"""By how much the building's own load may change a rise that still counts as the cars'."""
+
 
 class _Sample(NamedTuple):
     """A value of the meter, with what was known about the outlets when it arrived."""
@@ -146,7 +149,7 @@ class FreePower:
         samples = list(self._samples)
         # The cars may have got more power at any time before the next sample.
         last = bisect_right(samples, shown_until_s, key=attrgetter("at_s"))
-        if last >= len(samples) - 1:
+        if last >= len(samples) - 1 or _shows_rise_of_cars(samples[last], samples[-1]):
             return -math.inf
         return self._without_highest_w(grid_w, [it.outlets.possible for it in samples[: last + 1]])
 
@@ -156,6 +159,17 @@ class FreePower:
         # A single-phase car has the higher current, and a three-phase one the higher power.
         highest = (max(draws, key=attrgetter(size)) for size in ("load_w", "power_w"))
         return min(building_load_w(grid_w, replace(each, is_alone=is_alone)) for each in highest)
+
+
+def _shows_rise_of_cars(before: _Sample, after: _Sample) -> bool:
+    """Return whether a meter has risen by just what the cars were given meanwhile.
+
+    Its learned lag includes a wait for its next value, so a value can come sooner. A rise that is
+    taken back for that reason would be repeated at the same moment of its cycle, forever.
+    """
+    given_w = after.outlets.possible.load_w - before.outlets.possible.load_w
+    shown_w = after.shown_w - before.shown_w
+    return given_w > 0 and math.isclose(shown_w, given_w, rel_tol=SAME_RISE_SHARE)
 
 
 def _unreported_start_w(samples: Sequence[_Sample]) -> float:

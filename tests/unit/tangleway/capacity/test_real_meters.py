@@ -518,6 +518,14 @@ def test_value_from_before_a_cars_start_is_the_buildings_load_alone():
     assert free.limit_w == 8 * A
 
 
+def test_early_value_that_rises_by_just_the_cars_new_power_does_not_take_it_back():
+    free = FreePower(25 * A)
+    for at_s, grid_a, possible_a in ((0, 13, 8), (10, 13, 8), (11, 25, 20)):
+        outlets = OutletReading(draw(8), draw(possible_a))
+        free.add(at_s, [grid_a * A], outlets, shown_until_s=at_s - 5)
+    assert free.limit_w == 20 * A
+
+
 def test_car_without_currents_counts_as_single_phase_behind_a_meter_that_gives_only_a_sum():
     outlets = OutletReading(SiteDraw((CarDraw(16 * VOLTS, (1, 2, 3)),)), draw(16))
     free = FreePower(25 * A)
