@@ -11,6 +11,7 @@ from tangleway.negotiation import DialogueState
 from tangleway.negotiation.bill import Bill, Chunk, Reading
 from tangleway.negotiation.exposure import earned
 from tests.cars.road import AT_M, KWH_PRICE, trip
+from tests.support.shares import slow_after
 from tests.support.town.shops import tariff
 from tests.visits.virtual_time import MINUTE, wait
 
@@ -52,20 +53,29 @@ async def test_trial_of_a_strangers_cable_costs_nothing_and_counts_as_unsold(roa
 
 
 @trip
-async def test_short_unreported_flow_costs_nothing_and_the_cable_still_charges_the_car_later(road):
-    """It may have been a stranger's car, or the own car's test before its timer."""
+@pytest.mark.parametrize(
+    ("energy_wh", "has_neighbours"), slow_after(1, [(300, True), (300, False), (80, False)])
+)
+async def test_car_gets_its_power_after_a_short_unreported_flow(road, energy_wh, has_neighbours):
+    """That flow may have been a stranger's, so it is disowned if it is worth a new start."""
     await road.site(start_fee=START_FEE)
     car = await parked(road)
-    is_charging = car.is_charging
-    road.station.plug_in(1, 11_000, needs_wh=80)
-    car.outlet, car.is_charging = 1, lambda: False
-    await wait(12 * MINUTE)
-    assert any(line.startswith("Paid 0.00 tokens for 0.08 kWh") for line in car.lines), car.lines
+    car.report_nothing()
+    car.agent._car.signals.look_interval_s = 5 * MINUTE
+    car.agent.report(plugged=False, charging=False)
+    await wait(5)
+    for outlet in (1, 2, 3) if has_neighbours else (2,):
+        road.station.plug_in(outlet, 11_000, needs_wh=energy_wh if outlet == 2 else None)
+        await wait(1)
+    for _ in range(8):
+        car.agent.report(plugged=True, charging=False)
+        await wait(5 * MINUTE)
+    is_disowned = any("takes no power, so the agent tries" in line for line in car.lines)
+    assert is_disowned == (energy_wh == 300), car.lines
 
-    car.is_charging = is_charging
-    road.station.plug_in(1, 11_000)
-    await wait(5 * MINUTE)
-    assert road.outlet(1).power_w
+    road.station.plug_in(2, 11_000)
+    await wait(MINUTE)
+    assert road.outlet(2).power_w, car.lines
 
 
 @trip

@@ -301,3 +301,14 @@ def test_cable_swap_is_suspected_if_our_car_stops_charging_while_the_meter_keeps
     cable.go_on(pause_s, Cause.CAR_RESTS)
     cable.go_on(80, charging=0)
     assert cable.check.may_be_swapped is is_swap
+
+
+@pytest.mark.parametrize(("percent", "is_left"), [(50, True), (53, False)])
+def test_flow_between_two_looks_is_disowned_unless_the_next_report_shows_it(percent, is_left):
+    """That report comes before the site's next figures."""
+    cable = Cable(looks_s=900)
+    cable.go_on(300)
+    cable.go_on(500, Cause.CAR_RESTS)
+    assert not cable.check.rests_after_unreported_flow
+    cable.car.say(charge=percent)
+    assert cable.check.rests_after_unreported_flow == is_left
