@@ -73,11 +73,6 @@ COMMON_KEYS = ("name", "notify", "notify_after_s", "heartbeat")
 INHERITED_KEYS = ("listen", "telemetry", "location", "position_m", "log_level", "trace_size_mb")
 """The site's keys that also apply to each seller whose table does not set them."""
 
-CLOCK = "clock"
-CLOCK_VARIABLES = "TANGLEWAY_CLOCK_"
-"""The table and the variables that set the clock of a scenario's agent. A site ignores them: its
-devices and its kiosk run in real time, so another speed would falsify its limits and bills."""
-
 OCPP_PORTS = {"ocpp16": 9016, "ocpp201": 9201}
 """The drivers of OCPP stations, with the ports at which they listen by default."""
 
@@ -216,13 +211,10 @@ class SiteLayout:
         return ("charger", *gates) if self.table.get("outlets") or not gates else gates
 
     def ignored_key_warnings(self) -> list[str]:
-        """Return warnings for clock settings, and for a charger's keys without any outlet."""
-        used = {*SITE_KEYS, *COMMON_KEYS, *NETWORK_KEYS, *INHERITED_KEYS, CLOCK, "outlets"}
+        """Return a warning for the keys of a charger at a site without outlets."""
+        used = {*SITE_KEYS, *COMMON_KEYS, *NETWORK_KEYS, *INHERITED_KEYS, "outlets"}
         unused = [] if "charger" in self.sellers else [key for key in self.table if key not in used]
-        warnings = [
-            f"{name} has no effect, because a site runs in real time: delete it"
-            for name in self._clock_settings()
-        ]
+        warnings = []
         if "pricing" in unused:
             unused.remove("pricing")
             tables = " or ".join(f"[{part}.pricing]" for part in self.sellers)
@@ -233,13 +225,6 @@ class SiteLayout:
             keys = ", ".join(unused)
             warnings.append(f"the site has no outlets, so these keys have no effect: {keys}")
         return warnings
-
-    def _clock_settings(self) -> Iterator[str]:
-        """Yield the names of the tables and variables that set a seller's clock."""
-        if CLOCK in self.table:
-            yield f"[{CLOCK}]"
-        yield from (f"[{part}.{CLOCK}]" for part in GATE_PARTS if CLOCK in self._inner(part))
-        yield from (name for name in os.environ if name.startswith(CLOCK_VARIABLES))
 
     @property
     def has_chosen_broker(self) -> bool:
@@ -293,12 +278,12 @@ class SiteLayout:
         table = self.table_of(part)
         is_top_level = part in {"site", "charger"}
         # Variables are for the file's top level alone: TANGLEWAY_NAME would rename all parts.
-        variables = os.environ if is_top_level else dict[str, str]()
-        of_network = [f"TANGLEWAY_{key.upper()}" for key in NETWORK_KEYS] if self.joined else []
-        ignored = (CLOCK_VARIABLES, *of_network)
-        environment = {
-            name: each for name, each in variables.items() if not name.startswith(ignored)
-        }
+        environment: dict[str, str] | None = None if is_top_level else {}
+        if is_top_level and self.joined:
+            of_network = tuple(f"TANGLEWAY_{key.upper()}" for key in NETWORK_KEYS)
+            environment = {
+                name: each for name, each in os.environ.items() if not name.startswith(of_network)
+            }
         with (
             self.naming_lines("" if is_top_level else part),
             using_currency(self.currency or currency_in_use()),
@@ -364,7 +349,7 @@ class SiteLayout:
         return own | self._network()
 
     def _charger(self) -> Table:
-        own = {key: value for key, value in self.table.items() if key not in {*SITE_KEYS, CLOCK}}
+        own = {key: value for key, value in self.table.items() if key not in SITE_KEYS}
         usual: Table = {"position_m": [0, 0], "receipt_book": self._book()}
         table = usual | own | self._charger_files() | self._network()
         table |= self._with_site_pricing(own)
@@ -388,7 +373,7 @@ class SiteLayout:
         return in_data | named
 
     def _gate(self, part: SellerPart) -> Table:
-        own = {key: value for key, value in self._inner(part).items() if key != CLOCK}
+        own = self._inner(part)
         if self.table.get("emulated") is True:
             own = _with_device_broker(own, self.device_broker)
         kind = SELLER_KINDS[part]

@@ -13,7 +13,6 @@ from tangleway.operations.sites.finding import find_layout
 from tangleway.operations.sites.gates import find_gates
 from tangleway.operations.sites.preparing import checked_site
 from tangleway.operations.sites.site_file import read_parts
-from tangleway.runtime import ClockSettings
 from tests.support.processes.running_command import run_here
 
 HOUR_US = 3_600 * 10**6
@@ -134,19 +133,3 @@ def test_barrier_uptime_counts_faults_and_times_when_the_site_was_off_as_downtim
     [gate] = barrier_reports(tmp_path, "toll_gate", since_us=HOUR_US, until_us=9 * HOUR_US)
 
     assert (gate.known_s, gate.up_s, gate.uptime) == (8 * 3_600, 4 * 3_600, 0.5)
-
-
-@pytest.mark.parametrize("source", ["clock", "toll_gate.clock", "TANGLEWAY_CLOCK_SPEED"])
-def test_site_runs_in_real_time_whatever_its_clock_settings_say_and_warns(source, monkeypatch):
-    site = new_site("--toll 1 --station CP1 --emulated")
-    assert not any("real time" in each for each in site.settings_warnings())
-    if source.isupper():
-        monkeypatch.setenv(source, "10")
-    else:
-        edit(r"\Z", f"\n[{source}]\nspeed = 10\nepoch_us = 1\n")
-
-    site = checked_site(Path("lot"))
-
-    assert {each.clock for each in site.sellers.values()} == {ClockSettings()}
-    (warning,) = (each for each in site.settings_warnings() if "real time" in each)
-    assert source in warning
