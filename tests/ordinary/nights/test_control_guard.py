@@ -93,6 +93,17 @@ def test_a_full_car_is_not_paused_after_a_restart_and_pays_its_idle_fee():
     assert PAUSED not in notes
 
 
+def test_a_full_car_is_not_paused_before_a_meter_value_shows_its_stop():
+    def after_the_stop(site):
+        return never(site) if site.hour > 22.185 else {}
+
+    stay = Stay(1, "member", 22, 25.2, 2, ready=24.5, named_kwh=6, minimum_kwh=0, tapers=False)
+    night = Night([stay], fee=0.5, outlets=1, habits={1: ("values_on_request",)})
+    outcomes, notes = controlled(night, after_the_stop, control_every_s=60)
+    assert failures(night, outcomes) == []
+    assert PAUSED not in notes
+
+
 def test_staff_view_shows_whether_control_function_pauses_a_car_or_is_overruled():
     async def observe(garage):
         await garage.until(22.2)

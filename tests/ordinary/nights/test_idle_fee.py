@@ -8,6 +8,7 @@ from tests.ordinary.nights.garage import play
 from tests.ordinary.nights.judge import failures, fair_idle_h
 from tests.ordinary.nights.plan import Night, Outage, Stay
 from tests.support.shares import slow_after
+from tests.visits.virtual_time import wait
 
 
 @pytest.mark.parametrize(
@@ -97,6 +98,30 @@ def in_busy_garage(stay, outages=()):
 def test_idle_fee_runs_in_a_busy_garage_for_the_time_that_probes_have_proved(tapers, outages):
     outcome = in_busy_garage(Stay(1, "member", 10, 13, 1.5, minimum_kwh=0, tapers=tapers), outages)
     assert outcome.billed_idle_h > 1.5  # of 2.8, of which the last hour is not proved
+
+
+@pytest.mark.heavy
+def test_full_car_pays_the_fee_if_it_loses_its_share_before_a_meter_value_shows_its_stop():
+    stay = Stay(1, "member", 10, 12, 2, minimum_kwh=0, tapers=False)
+    others = [Stay(it, "member", 10.05, 12, 40, minimum_kwh=0) for it in (2, 3)]
+    night = Night([stay, *others], fee=0.5, site_a=32, habits={1: ("values_on_request",)})
+    assert 0.5 < play(night)[stay].billed_idle_h < 1.75  # The last hour is not proved.
+
+
+@pytest.mark.heavy
+def test_car_that_is_full_just_after_its_minimum_charge_does_not_wait_and_pays_the_fee():
+    async def plan_just_after_the_stop(garage):
+        await garage.until(22.15)
+        while garage.bays[1].values[-1].drawn_a:
+            await wait(1)
+        await wait(0.5)  # The station has reported the stop, but sent no new meter value.
+        garage.seller.trade.planner.decide()
+
+    stay = Stay(1, "member", 22, 30.7, 2.2, ready=30, named_kwh=20, minimum_kwh=2, tapers=False)
+    night = Night([stay], fee=0.5, outlets=1)
+    outcomes = play(night, beside=plan_just_after_the_stop)
+    assert failures(night, outcomes) == []
+    assert outcomes[stay].billed_idle_h == pytest.approx(0.7, abs=0.2)
 
 
 @pytest.mark.parametrize("minutes", slow_after(1, [62, 35, 100]))

@@ -63,7 +63,7 @@ class Wallbox:
 class Station(Wallbox):
     runs_alone = is_online = limits_guests = True
     has_guest = is_unguarded = surely_forgets_limits = withholds_power = False
-    has_unsold_transaction = starts_once = has_station_fault = False
+    has_unsold_transaction = starts_once = has_station_fault = is_car_resting = False
     load = stepped_down_w = None
 
     def cut_power(self):

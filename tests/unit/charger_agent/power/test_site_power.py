@@ -158,6 +158,27 @@ async def test_pause_is_attributed_to_the_site_only_if_the_buyer_requests_power(
 
 
 @pytest.mark.parametrize(
+    ("is_car_resting", "is_read_first", "is_own_stop"),
+    [(True, True, True), (True, False, False), (False, True, False)],
+)
+async def test_reported_stop_is_the_cars_own_only_if_the_site_saw_it_before_lowering_the_limit(
+    is_car_resting, is_read_first, is_own_stop
+):
+    bench = PowerBench()
+    car = await bench.come("a")
+    await bench.read(32)
+    bench.a.load = OutletLoad(bench.clock.story_s())
+    bench.a.is_car_resting = is_car_resting
+    if is_read_first:
+        bench.power.observe(car, CONNECTED)
+
+    bench.power.share(site_power_w=0)
+    assert bench.power.has_stopped_by_itself(car) is is_own_stop
+    await bench.read(0)
+    assert car.power.site_pause.is_running is not is_own_stop
+
+
+@pytest.mark.parametrize(
     ("got_wh", "waiting", "is_paused"), [(1, "a", True), (0, "a", False), (1, "b", False)]
 )
 async def test_deferring_a_car_counts_as_a_pause_by_the_site_only_if_it_already_got_energy(
