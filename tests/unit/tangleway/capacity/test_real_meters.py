@@ -526,6 +526,15 @@ def test_early_value_that_rises_by_just_the_cars_new_power_does_not_take_it_back
     assert free.limit_w == 20 * A
 
 
+def test_load_that_looks_like_the_cars_new_power_lowers_the_limit_with_the_first_overload():
+    free = FreePower(25 * A)
+    values = ((0, 13, 8, 8), (10, 13, 8, 8), (11, 25, 8, 20), (21, 37, 20, 20))
+    for at_s, grid_a, measured_a, possible_a in values:
+        outlets = OutletReading(draw(measured_a), draw(possible_a))
+        free.add(at_s, [grid_a * A], outlets, shown_until_s=at_s - 5)
+    assert free.limit_w == 8 * A
+
+
 def test_car_without_currents_counts_as_single_phase_behind_a_meter_that_gives_only_a_sum():
     outlets = OutletReading(SiteDraw((CarDraw(16 * VOLTS, (1, 2, 3)),)), draw(16))
     free = FreePower(25 * A)
