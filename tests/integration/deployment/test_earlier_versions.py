@@ -186,6 +186,15 @@ def written(
     return config
 
 
+def written_keys(folder: Path, bank: Bank, *cars: str, seller: str) -> list[KeyPair]:
+    """Write the key files of some cars and a seller, and return their keys in that order."""
+    keys = {name: _car_key(next(bank.numbers)) for name in cars}
+    keys[seller] = _site_key(next(bank.numbers))
+    for name, key in keys.items():
+        write_key(folder / f"{name}.key", key)
+    return list(keys.values())
+
+
 async def until_ready(config: Path) -> None:
     log = config.with_suffix(".log")
     await until(lambda: '"ready"' in log.read_text("utf-8"), f"the start of {config.stem}")
@@ -215,9 +224,7 @@ async def test_car_charges_and_pays_if_it_or_the_site_is_of_the_last_release(
     bank: Bank, tmp_path: Path, sources: Path, released: str
 ) -> None:
     versions = {"car": PROJECT, "site": PROJECT} | {released: sources}
-    keys = _car_key(next(bank.numbers)), _site_key(next(bank.numbers))
-    write_key(tmp_path / "anna.key", keys[0])
-    write_key(tmp_path / "mill.key", keys[1])
+    keys = written_keys(tmp_path, bank, "anna", seller="mill")
     async with embedded_broker() as broker, asyncio.timeout(PATIENCE_S):
         mill = written(tmp_path, bank, broker, name="mill", more=SITE)
         anna = written(tmp_path, bank, broker, name="anna", more=CAR)
@@ -237,9 +244,7 @@ async def test_car_parks_and_pays_if_it_or_the_car_park_is_of_the_last_release(
     bank: Bank, tmp_path: Path, sources: Path, released: str
 ) -> None:
     versions = {"car": PROJECT, "car park": PROJECT} | {released: sources}
-    keys = _car_key(next(bank.numbers)), _site_key(next(bank.numbers))
-    write_key(tmp_path / "anna.key", keys[0])
-    write_key(tmp_path / "square.key", keys[1])
+    keys = written_keys(tmp_path, bank, "anna", seller="square")
     async with embedded_broker() as broker, asyncio.timeout(PATIENCE_S):
         square = written(tmp_path, bank, broker, name="square", more=CAR_PARK)
         anna = written(tmp_path, bank, broker, name="anna", more=PARKER)
@@ -265,10 +270,7 @@ async def test_cars_pay_tolls_and_take_turns_if_they_or_the_gate_are_of_the_last
     gate = f"service_s = {SERVICE_S}\n" if has_queue else ""
     gate += "gantry = true\n" if "gantry" in kind else ""
     program = "scenarios.schema.queued_gate" if has_queue else "parking_agent.toll"
-    keys = {name: _car_key(next(bank.numbers)) for name in ("anna", "ben")}
-    keys["bridge"] = _site_key(next(bank.numbers))
-    for name, key in keys.items():
-        write_key(tmp_path / f"{name}.key", key)
+    keys = written_keys(tmp_path, bank, "anna", "ben", seller="bridge")
 
     async with embedded_broker() as broker, asyncio.timeout(PATIENCE_S):
         write = partial(written, tmp_path, bank, broker, epoch_us=time.time_ns() // 1_000)
@@ -279,7 +281,7 @@ async def test_cars_pay_tolls_and_take_turns_if_they_or_the_gate_are_of_the_last
             async with agent_process("vehicle_agent", versions["car"], *cars) as process:
                 assert await process.wait() == 0, cars[0].with_suffix(".log").read_text("utf-8")
 
-    assert await balances(bank, *keys.values()) == [FUNDS - TOLL, FUNDS - TOLL, TOKEN + 2 * TOLL]
+    assert await balances(bank, *keys) == [FUNDS - TOLL, FUNDS - TOLL, TOKEN + 2 * TOLL]
     anna, ben = (last_progress(each.with_suffix(".db")) for each in cars)
     assert (anna.place, ben.place) == ("east", "east")
     if has_queue:
@@ -314,8 +316,7 @@ def test_real_car_pays_gate_car_park_site_and_gantry_if_one_side_is_of_the_last_
 async def test_card_buys_at_the_named_outlet_of_a_site_of_the_last_release(
     bank: Bank, tmp_path: Path, sources: Path
 ) -> None:
-    key = _site_key(next(bank.numbers))
-    write_key(tmp_path / "mill.key", key)
+    (key,) = written_keys(tmp_path, bank, seller="mill")
     async with embedded_broker() as broker:
         config = written(tmp_path, bank, broker, name="mill", more=SITE)
         card = card_of(bank, broker, tmp_path)
