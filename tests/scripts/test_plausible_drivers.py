@@ -152,6 +152,24 @@ def test_cars_spread_over_sites_so_that_all_get_their_energy(gap_s, second_kw):
     assert sum(step["seller"] == "weak" for step in steps) == 3
 
 
+@pytest.mark.parametrize("policy", ["balanced", "cheapest"])
+@pytest.mark.parametrize("seed", range(4))
+def test_cars_that_ask_together_each_get_the_site_that_they_prefer(seed, policy):
+    """Each may be first at the site that the other one wants."""
+    town = line(home=0) | {
+        "seed": seed,
+        "charger": [site("slow", "home", "0.30"), site("fast", "home", "0.55", kw=150)],
+        "vehicle": [
+            car("resident", "home", charge(10, **OVERNIGHT), policy=policy),
+            car("taxi", "home", charge(30), hour_value="30.00"),
+        ],
+    }
+
+    sellers = {name: row["seller"] for name, row in rows(town).items()}
+
+    assert sellers == {"resident": "slow", "taxi": "fast"}
+
+
 def test_distant_car_keeps_no_outlet_empty():
     town = line(here=0, far=30_000) | {
         "charger": [site("here", "here", "0.40", kw=50)],

@@ -6,9 +6,12 @@ The car ranks its offers together with the forecasts of full sellers, and acts o
 from dataclasses import dataclass
 from typing import NamedTuple
 
+import msgspec
+
 from ledger_core import InputError
 from ledger_core.units import MS_PER_S
 from tangleway.negotiation import Forecast, Terms
+from tangleway.negotiation.messages import ReasonDetail
 from tangleway.runtime import Advert
 from vehicle_agent.errors import UnfairOfferError
 from vehicle_agent.simulated.market.estimates import RESERVES_AHEAD_S, OfferEstimator
@@ -84,7 +87,8 @@ class Postponements:
             answers = current.answers
             is_full = answers.is_a_seller_full and not answers.offered
             return self._approach(answers.asked[0]) if is_full and answers.forecasts else None
-        if not any(map(self._may_postpone, options)):
+        contested = self._contested(current)
+        if not contested and not any(map(self._may_postpone, options)):
             return None  # A user's policy is not called more often than necessary.
 
         if (best := self._best(options, current)) is None:
@@ -93,7 +97,10 @@ class Postponements:
             return approach
         if best.is_full:
             return WAITS
-        if self._rechecks_left and self._depends_on_others(best, options, current):
+        if self._rechecks_left and (
+            self._depends_on_others(best, options, current)
+            or (contested and self._best([best, *contested], current) is not best)
+        ):
             self._rechecks_left -= 1
             return RECHECKS
         return None
@@ -109,12 +116,35 @@ class Postponements:
         """Return what full sellers expect to offer in time, if the policy weighs waiting."""
         if current.has_own_strategy or not self._policy.weighs_waiting:
             return []
+        forecasts = {
+            seller: forecast
+            for seller, forecast in current.answers.forecasts.items()
+            if forecast.wait_ms / MS_PER_S + WAIT_MARGIN_S <= patience_s
+        }
+        return self._expected(current, forecasts)
+
+    def _contested(self, current: OfferRound) -> list[_Option]:
+        """Return what sellers would offer if other cars declined the places that are kept for them.
+
+        Two cars that ask together may each keep the place that the other one wants. Neither gets
+        it until one of them has given up its offers.
+        """
+        if current.has_own_strategy:
+            return []
+        answers = current.answers
+        forecasts = {
+            seller: msgspec.structs.replace(forecast, wait_ms=0)
+            for seller, forecast in answers.forecasts.items()
+            if answers.refusal_details.get(seller) is ReasonDetail.OTHERS_FIRST
+        }
+        return self._expected(current, forecasts)
+
+    def _expected(self, current: OfferRound, forecasts: dict[str, Forecast]) -> list[_Option]:
+        """Return the options that full sellers' forecasts describe; these are given by name."""
         options = []
         for advert in current.answers.asked:
-            forecast = current.answers.forecasts.get(advert.agent)
+            forecast = forecasts.get(advert.agent)
             if forecast is None or (terms := forecast.terms) is None:
-                continue
-            if forecast.wait_ms / MS_PER_S + WAIT_MARGIN_S > patience_s:
                 continue
             try:
                 offer, _ = self._estimator.estimate(
