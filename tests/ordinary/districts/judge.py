@@ -224,8 +224,32 @@ class Judge:
             is_behind = has_left and not self.is_near(site["place"], row.site["place"])
             hour = row.arrival_h if is_behind else row.agreed
             chosen = self.prospect(row.site, row, hour, wait=0, doubt=-1)
-            if (other := self.surely_available(site, row, hour)) and (why := beats(other, chosen)):
+            other = self.surely_available(site, row, hour)
+            if not other or not (why := beats(other, chosen)):
+                continue
+            if not is_behind or all(beats(other, each) for each in self.lost_on_way(row)):
                 self.blame(row, f"{why} at {site['name']}, but it took {row.seller}")
+
+    def lost_on_way(self, row):
+        """Return what a car may have left for: sellers near its own that others took meanwhile."""
+        hour = row.arrival_h
+        return [
+            self.prospect(site, row, hour, wait=self.shortest_wait(site, row, hour), doubt=-1)
+            for site in self.in_range(row)
+            if site is not row.site and self.is_near(site["place"], row.site["place"])
+            if any(it.agreed > hour - TOGETHER for it in self.known_cars(site, row, row.agreed))
+        ]
+
+    def hour_of_wait(self, row, share):
+        """Return when a share of a car's wait was left. It does not ask while it drives."""
+        hour = row.agreed - row.wait_h * share
+        if not row.site or self.is_near(row.origin, row.site["place"]):
+            return hour
+        asked = sorted(it["hour"] for it in self.run.negotiations if it["buyer"] == row.vehicle)
+        for arrived, left in itertools.pairwise(reversed(asked)):
+            if arrived - left > RESERVES_AHEAD and hour < arrived:
+                hour -= arrived - left
+        return hour
 
     def check_wait(self, row):
         """A car only waits beside a free place if a full seller may be the better choice."""
@@ -235,7 +259,7 @@ class Judge:
         if row.wait_h < MOMENT:
             return
         sites = self.in_range(row)
-        for hour in (row.agreed - row.wait_h * share for share in (0.99, 0.5)):
+        for hour in (self.hour_of_wait(row, share) for share in (0.99, 0.5)):
             free = [it for it in sites if not self.longest_wait(it, row, hour)]
             # A waiting car asks again every few minutes.
             for site in (it for it in free if not self.longest_wait(it, row, hour - 0.1)):

@@ -11,7 +11,7 @@ from tests.ordinary.studies.verdicts import play
 from tests.support.shares import slow_after
 
 
-@pytest.mark.seeds(*slow_after(2, range(10)))
+@pytest.mark.seeds(*slow_after(2, [*range(10), 885423, 885459]))
 def test_no_driver_of_a_generated_district_had_a_clearly_better_choice(seed):
     scenario = District(seed).scenario()
 
@@ -28,6 +28,19 @@ def test_checker_detects_drivers_that_ignore_prices():
     faults = Judge(scenario, play(hasty)[0]).faults
 
     assert any("clearly cheaper" in fault for fault in faults.values())
+
+
+def test_checker_accepts_a_drive_in_vain_only_if_the_lost_seller_was_worth_it():
+    """A taxi leaves the suburb's free site for `fast`, which another car takes meanwhile."""
+    scenario = District(885459).scenario()
+    cars = [car for car in scenario["vehicle"] if car["name"] in ("taxi-6", "commuter-13")]
+    scenario["vehicle"] = cars
+    run = play(scenario)[0]
+    assert Judge(scenario, run).faults == {}
+
+    next(site for site in scenario["charger"] if site["name"] == "fast")["price"] = "2.00"
+
+    assert "at outer, but it took kerb-1" in Judge(scenario, run).faults["taxi-6"]
 
 
 @pytest.fixture(scope="module")
