@@ -63,7 +63,6 @@ class SimulatedNetwork(MemoryNetwork):
         self._cut: dict[str, int] = {}
         self._parted: Counter[frozenset[str]] = Counter()
         self._delay_s: dict[str, float] = {}
-        self._storms = 0
         self.owners: dict[str, str] = {}
         """The process to which each endpoint and each connection belongs, by name."""
         self.own_chance: dict[str, Random] = {}
@@ -102,17 +101,6 @@ class SimulatedNetwork(MemoryNetwork):
         """Return whether these two processes are disconnected now."""
         parted = self._parted[frozenset((sender, receiver))] if self._parted else 0
         return sender in self._cut or receiver in self._cut or parted > 0
-
-    def begin_storm(self) -> None:
-        """Delay, lose, repeat and reorder messages, until `end_storm` has been called as often."""
-        self._storms += 1
-        self.weather = STORMY
-
-    def end_storm(self) -> None:
-        """Undo one call of `begin_storm`."""
-        self._storms -= 1
-        if not self._storms:
-            self.weather = FAIR
 
     def clog(self, owner: str, delay_s: float) -> None:
         """Delay all messages to and from a process; a delay of 0 restores normal speed. [s]"""

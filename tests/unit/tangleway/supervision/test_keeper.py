@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import time
 from contextlib import asynccontextmanager
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from tangleway.supervision import keeper as keeping
 from tangleway.supervision.child import LOG_SIZE_MAX, Part
 from tangleway.supervision.events import ProcessDied, ProcessReady
+from tests.support import patience
 from tests.support.patience import PATIENCE_S
 
 pytestmark = pytest.mark.heavy
@@ -80,6 +82,18 @@ async def test_process_is_restarted_once_its_log_is_writable_again(tmp_path):
         (tmp_path / "away").rename(tmp_path / "logs")
 
         await until(ProcessReady)
+
+
+async def test_overlapping_outages_last_until_the_last_one_ends(tmp_path):
+    async with kept(tmp_path) as (keeper, until):
+        keeper.strike(0.5)
+        await until(ProcessDied)
+        ends_s = time.monotonic() + 1
+        keeper.strike(1)
+
+        await patience.until(lambda: len(keeper.process_ids) == 2)
+
+        assert time.monotonic() >= ends_s
 
 
 async def test_log_of_a_process_that_keeps_dying_is_shortened_at_each_start(tmp_path):
