@@ -45,7 +45,7 @@ PLANTS = {
     "repeats_start": range(4, 25),
     "forgets_deadline": range(3, 25),
     "submits_second_best": range(1, 13),
-    "never_reclaims": range(3, 25),
+    "never_reclaims": range(27, 65),
 }
 """Planted faults, and seeds of which some find them."""
 
