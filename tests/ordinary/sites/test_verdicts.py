@@ -41,13 +41,22 @@ def test_judge_lets_a_car_be_full_sooner_but_still_notices_a_failure_there(text,
     assert len([*differences(site("own", Stay(1, 0)), look, HEALTHY)]) == count
 
 
+@pytest.mark.parametrize(("headline", "count"), [("Waiting", 0), ("No connection", 1)])
+def test_judge_lets_a_waiting_car_have_figures_only_at_one_site_but_reads_the_rest(headline, count):
+    figures = "0.00 € Of at most 50.00 € Energy 0.01 kWh Power 0.0 kW Time 30 s"
+    rows = {1: Row(0, "waiting, waits its turn: phase limit shared by 2 cars")}
+    twin = Look(rows, set(), {}, {1: "Waiting Price now: 0.40 €/kWh Stop Pause"}, {})
+    look = twin._replace(sale_pages={1: f"{headline} {figures} Price now: 0.40 €/kWh Stop Pause"})
+    assert len([*differences(site("own", Stay(1, 0)), look, twin)]) == count
+
+
 @pytest.mark.parametrize(("more_a", "count"), [(-1.5, 0), (0, 1)])
 def test_judge_lets_a_row_name_the_car_only_if_that_draws_less_than_its_offer(more_a, count):
     look = HEALTHY._replace(rows={1: Row(10_350, "charging, 10 of 11 kW: the car takes no more")})
     assert len([*differences(site("own", Stay(1, 0, more_a=more_a)), look, HEALTHY)]) == count
 
 
-TWINS = (770145, 770188, 770063, 770005, 770027, 770002, 853078)
+TWINS = (770145, 770188, 770063, 770005, 770027, 770002)
 TWINS += (860047, 860076, 860077, 860079, 860080, 860085, 860088, 860128, 860185)
 
 
@@ -56,6 +65,17 @@ TWINS += (860047, 860076, 860077, 860079, 860080, 860085, 860088, 860128, 860185
 def test_site_equals_its_twin_ten_minutes_after_its_last_trouble(seed):
     _, found = played_with_twin(plan_of("sites", seed), play)
     assert outcome(found) in {"right", "accepted"}, found
+
+
+@pytest.mark.heavy
+def test_ground_fault_stays_if_a_station_without_triggers_never_reports_its_end():
+    """It ends while the site is off, and no answer to a reservation may end such a fault."""
+    _, found = played_with_twin(plan_of("sites", 853078), play)
+
+    alert, row, page = found
+    assert "ground fault" in alert.detail
+    assert "(last reported 18:00)" in row.detail
+    assert page.detail.startswith("This outlet is out of order")
 
 
 @pytest.mark.heavy

@@ -20,6 +20,9 @@ GAP = re.compile(r"; cable unseen for .*|The site could not see your cable .*? k
 
 ESTIMATE = re.compile("about [0-9]|is an estimate")
 
+FIGURES = re.compile(r"\S+ € Of at most .*?(?=Price now)")
+"""The part of a sale's page that appears with the first energy."""
+
 OF_SHARING = re.compile(
     r"(charging|waiting|resting), ((about )?# of # kW: |waits its turn: )?"
     r"((site|phase) limit( shared by # cars)?(, \w+ (charges )?first)?|station's maximum"
@@ -51,8 +54,9 @@ def played_with_twin(plan, play):
     is_paid = partial(_is_paid, plan=plan, record=record, look=look, excused=excused)
     unpaid = [each for each in plan.stays if not is_paid(each)]
     twin = twin_look(plan, play, unpaid=unpaid)
-    look = look._replace(
-        rows={it: _settled(plan, record, it, row) for it, row in look.rows.items()},
+    look, twin = (
+        each._replace(rows={it: _settled(plan, record, it, row) for it, row in each.rows.items()})
+        for each in (look, twin)
     )
     return record, [*found, *differences(plan, look, twin, excused=excused)]
 
@@ -115,7 +119,10 @@ def differences(plan, look, twin, *, excused=()):
 
         pages = [(look.outlet_pages.get(outlet, ""), twin.outlet_pages.get(outlet, ""))]
         if is_same_text and _is_running(look.sale_pages.get(outlet, "")):
-            pages.append((look.sale_pages[outlet], twin.sale_pages[outlet]))
+            sale_pages = look.sale_pages[outlet], twin.sale_pages[outlet]
+            if "waits its turn" in row.text:  # Only one of the two cars may have had a turn.
+                sale_pages = tuple(FIGURES.sub("", each) for each in sale_pages)
+            pages.append(sale_pages)
         for page, twins_page in pages:
             if _words(page) != _words(twins_page):
                 yield Failure("page outlasts its cause", outlet, f"{page} instead of {twins_page}")
