@@ -79,9 +79,10 @@ WINDOWS_TESTS := tests/windows tests/integration/buyers/test_other_systems.py
 # They need QEMU, and run in `make arm`.
 ARM_TESTS := tests/arm
 
-# They time a node under a flood, so no other test may run beside them.
+# No other test may run beside them. They time a node under a flood, or measure receipts of charges
+# at 600 times real time, which get longer on a busy machine.
 TIMED_TESTS := tests/integration/benchmarks/test_fairness_benchmark.py \
-	tests/integration/floods/test_flooded_finality.py
+	tests/integration/floods/test_flooded_finality.py tests/integration/accounting/test_sale_size.py
 
 long:  ## before a release: slow tests, other Pythons and libraries, Wine, ARM; it resumes by itself
 	@.ci/run release
