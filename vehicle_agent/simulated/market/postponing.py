@@ -25,6 +25,10 @@ APPROACHES_MAX = 3
 RECHECKS_MAX = 6
 """How often a car asks again because its choice depends on cars that decide at the same moment."""
 
+CONTESTED_FACTOR = 1.05
+"""How much dearer and slower a place counts that is kept for another car. Whoever gives up an offer
+for it may lose both, so an equally good one is not worth that."""
+
 WAIT_MARGIN_S = 300.0
 """A car only waits for a place that is free so long before its patience ends. [simulated s]"""
 
@@ -137,7 +141,8 @@ class Postponements:
             for seller, forecast in answers.forecasts.items()
             if answers.refusal_details.get(seller) is ReasonDetail.OTHERS_FIRST
         }
-        return self._expected(current, forecasts)
+        options = self._expected(current, forecasts)
+        return [each._replace(offer=_with_margin(each.offer)) for each in options]
 
     def _expected(self, current: OfferRound, forecasts: dict[str, Forecast]) -> list[_Option]:
         """Return the options that full sellers' forecasts describe; these are given by name."""
@@ -198,3 +203,12 @@ class Postponements:
             left_s -= stretch.duration_s
             place = stretch.target
         return place
+
+
+def _with_margin(offer: Offer) -> Offer:
+    return msgspec.structs.replace(
+        offer,
+        price=round(offer.price * CONTESTED_FACTOR),
+        duration_s=offer.duration_s * CONTESTED_FACTOR,
+        lost_s=offer.lost_s and offer.lost_s * CONTESTED_FACTOR,
+    )
