@@ -30,6 +30,9 @@ AT_ONCE = 32
 FREE_SHARE = 4
 """The flood ends at the first refusal after less than this part of the disk is free."""
 
+EXIT_S = 240
+"""How long the node may take to use up its write-ahead log, on a busy machine."""
+
 
 async def flood(site: NodeSite, client: LedgerClient, disk: Path) -> int:
     """Submit payloads until the disk has no room, and return Ann's next sequence number."""
@@ -52,11 +55,14 @@ async def flood(site: NodeSite, client: LedgerClient, disk: Path) -> int:
 
 
 async def pay_forever(site: NodeSite, client: LedgerClient, disk: Path, *, first: int) -> None:
-    """Submit payments to a node whose disk is full."""
-    for start in count(first, AT_ONCE):
+    """Submit payments to a node whose disk is full.
+
+    Each has its own commit. Batches could reach the limit on a full disk's payments before they
+    have used up the write-ahead log.
+    """
+    for sequence in count(first):
         fill(disk)
-        numbers = range(start, start + AT_ONCE)
-        await client.submit(np.stack([site.pay(ANN, BEN, sequence=each) for each in numbers]))
+        await client.submit(site.pay(ANN, BEN, sequence=sequence))
 
 
 async def fill_and_prune(disk: Path) -> None:
@@ -74,7 +80,7 @@ async def fill_and_prune(disk: Path) -> None:
             write_ahead = disk / "data" / "log.sqlite-wal"
             os.truncate(write_ahead, write_ahead.stat().st_size)
             paying = asyncio.create_task(pay_forever(site, client, disk, first=sequence + 1))
-            assert await asyncio.to_thread(site.process.wait) == 3
+            assert await asyncio.to_thread(site.process.wait, EXIT_S) == 3
             paying.cancel()
 
         fill(disk)
