@@ -156,9 +156,16 @@ def test_simulation_blocked_by_another_paused_simulation_gives_a_warning(monkeyp
     )
     monkeypatch.setattr(turns, "PAUSED_S", 0.01)
     said = []
+
+    def show(*facts):
+        said.append(facts)
+        monkeypatch.undo()  # On a busy machine, a running simulation can stand still for as long.
+        may_go_on.set()
+
     with warnings.catch_warnings():
-        warnings.simplefilter("always")
-        warnings.showwarning = lambda *facts: (said.append(facts), may_go_on.set())
+        warnings.simplefilter("ignore", ResourceWarning)  # from the garbage of earlier tests
+        warnings.simplefilter("always", UserWarning)
+        warnings.showwarning = show
         first.start()
         is_paused.wait()
         assert len(tw.simulate(town()).sales) == 1
