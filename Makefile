@@ -73,7 +73,7 @@ second-tier: $(SETUP)
 
 FLOOD_S ?= 20
 
-# Their slow cases need Wine, and run in `make windows`.
+# Most of their slow cases need Wine; all run in `make windows`.
 WINDOWS_TESTS := tests/windows tests/integration/buyers/test_other_systems.py
 
 # They need QEMU, and run in `make arm`.

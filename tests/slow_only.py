@@ -13,6 +13,12 @@ EXCEPTIONS = {
         "test_reading_the_sales_history_takes_time_linear_in_the_number_of_sales_returned",
         "test_node_memory_stops_growing_after_five_minutes_of_a_flood",
         "test_fast_validators_match_the_reference_rules_over_many_more_examples",
+        "test_power_history_of_the_last_day_survives_restarts_and_matches_the_meters",
+        "test_medium_toll_gives_shorter_journeys_than_no_toll_or_the_highest",
+        "test_more_than_65536_records_produce_a_level_2_tile",
+        "test_one_kiosk_runs_25_charges_at_a_site_despite_the_limit_per_buyer",
+        "test_search_rediscovers_the_attack_when_its_fix_is_removed",
+        "test_gzip_bomb_with_a_gigabyte_of_rows_is_refused_within_3_gb_of_memory",
     ),
     "They saturate the processor, and would disturb tests in real time": (
         "test_growth_benchmark_reports_rate_memory_and_disk_use",
@@ -22,6 +28,10 @@ EXCEPTIONS = {
         "test_latency_benchmark_reports_durable_and_final_percentiles",
         "test_study_benchmark_gives_every_figure_of_the_page",
         "test_district_and_commands_benchmarks_give_every_figure_of_the_page",
+        "test_restart_benchmark_reports_recovery_time_with_an_empty_node_as_baseline",
+        "test_export_benchmark_finds_all_copied_sales",
+        "test_verify_benchmark_reports_the_audit_rate",
+        "test_each_installed_comparison_system_processes_payments",
     ),
     "They compile the engines once more": (
         "test_simd_verifier_tests_pass_with_bounds_checks_enabled",
@@ -55,6 +65,8 @@ EXCEPTIONS = {
         "test_treasury_statement_agrees_with_seller_exports_and_the_token_supply",
         "test_two_nodes_scenario_survives_killing_the_active_node_and_the_database_primary",
         "test_settings_changed_on_one_machine_survive_the_loss_of_that_machine",
+        "test_printed_restore_steps_bring_a_network_back_on_new_addresses",
+        "test_charge_parked_car_toll_gate_and_validator_recover_from_a_forgetful_tunnel",
     ),
     "They repeat with another author's station what every check does with ours": (
         "test_station_is_stopped_when_the_buyers_credit_runs_out",
@@ -76,12 +88,33 @@ EXCEPTIONS = {
         "test_site_keeps_its_sales_and_prepaid_cards_after_joining_a_network",
         "test_site_keeps_its_journal_when_it_stops_using_the_with_ledger_option",
     ),
+    "They upgrade a real site or correct its clock, which is rare and takes long": (
+        "test_car_park_shows_and_bills_the_right_time_after_the_clock_is_corrected",
+        "test_only_the_older_of_two_sales_at_one_wallbox_goes_on_after_an_upgrade",
+        "test_site_of_an_earlier_release_works_before_and_after_migrating_to_site_run",
+        "test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgrade",
+        "test_upgraded_site_keeps_old_receipt_numbers_and_continues_in_one_series",
+    ),
     "They simulate many hours, and every check plays a shorter case of the same kind": (
         "test_overnight_charge_with_many_failures_costs_the_same_as_an_undisturbed_one",
         "test_paid_data_channels_keep_their_invariants_under_random_faults",
         "test_overnight_parking_may_cost_more_than_the_limit_for_a_charge",
         "test_pays_two_hours_by_bank_card",
         "test_fifty_car_scenario_with_mixed_faults_keeps_all_invariants",
+    ),
+    "They need a cluster of Dask": (
+        "test_sweep_gives_same_rows_on_one_or_two_processes_and_on_dask_with_a_lost_worker",
+    ),
+    "They imitate a Mac or Windows with real processes": (
+        "test_buyer_and_owner_commands_work_without_unix_apis",
+        "test_site_in_a_long_folder_sells_a_charge_and_answers_staff",
+    ),
+    "They play a long procedure with real processes, and every check plays shorter ones": (
+        "test_workbook_equals_an_independent_calculation_and_the_statement_and_names_errors",
+        "test_corrected_settings_and_staff_commands_undo_only_what_each_alert_names",
+        "test_example_installed_from_the_wheel_produces_four_valid_receipts",
+        "test_todays_command_buys_at_a_site_whose_ledger_is_also_of_the_last_release",
+        "test_commands_on_the_page_on_services_work_also_after_root_has_run_them",
     ),
     "They need a Python for ARM under QEMU": (
         "test_engines_give_the_verdicts_of_libsodium_and_the_rules_on_arm",

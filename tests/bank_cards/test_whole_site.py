@@ -75,6 +75,7 @@ def test_test_sale_at_a_real_toll_gate_is_marked_and_later_trouble_raises_alerts
     assert owner.attempt("status --check").returncode
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgrade(owner, tmp_path):
     stripe = owner.stripe

@@ -23,6 +23,7 @@ def test_startup_timeout_exits_with_a_message_that_points_to_the_logs(tmp_path, 
         runpy.run_path(str(folder / "drive.py"))
 
 
+@pytest.mark.slow
 @pytest.mark.heavy
 @pytest.mark.timeout(400)
 def test_example_installed_from_the_wheel_produces_four_valid_receipts(tmp_path):

@@ -188,6 +188,7 @@ def test_barriers_that_share_a_relay_keep_working(tmp_path, servers):
         assert "also uses" not in owner.said + owner.attempt("status").stdout
 
 
+@pytest.mark.slow
 def test_only_the_older_of_two_sales_at_one_wallbox_goes_on_after_an_upgrade(tmp_path):
     with heidelbergs("a") as boxes, owner_in(tmp_path) as owner:
         box = boxes["a"]

@@ -388,7 +388,7 @@ class Dead201(ChargingStation):
         return int(self.first_wh)
 
 
-@pytest.mark.parametrize("kind", slow_after(3, [DiesLater, Dead201, KiloAlone, Dead]))
+@pytest.mark.parametrize("kind", slow_after(2, [DiesLater, Dead201, KiloAlone, Dead]))
 def test_register_that_stops_counting_is_reported_to_the_buyer_and_not_estimated(kind):
     """The charge goes on until this buyer gives up."""
     bench = play(kind, wanted_wh=9_000, limit_s=500)

@@ -70,6 +70,7 @@ async def holiday_prices(site, day):
     return await site.do(f"gate prices --seller parking --at '{day} 12:00' --stay '1 h'")
 
 
+@pytest.mark.slow
 @pytest.mark.cures(
     "wiring-unknown",
     "holidays-unused",

@@ -134,7 +134,7 @@ FIRMWARES = [
 ]
 
 
-@pytest.mark.parametrize(("habit", "outlet_a", "kind"), slow_after(3, FIRMWARES))
+@pytest.mark.parametrize(("habit", "outlet_a", "kind"), slow_after(1, FIRMWARES))
 def test_cars_share_the_power_once_the_stations_firmware_is_updated(habit, outlet_a, kind):
     async def steps(site):
         await site.leave(site.neighbour)  # Only the first car has a limit to exceed.

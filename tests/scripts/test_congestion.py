@@ -237,6 +237,7 @@ def test_gate_serves_cars_by_arrival_time_in_whatever_order_they_join_the_queue(
     assert queue.length(now_s) == waiting
 
 
+@pytest.mark.slow
 def test_medium_toll_gives_shorter_journeys_than_no_toll_or_the_highest(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 

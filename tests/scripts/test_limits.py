@@ -79,6 +79,7 @@ def test_file_with_more_rows_than_the_limit_is_refused(pack, form, tmp_path, mon
         replay(12)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="it limits the address space")
 def test_gzip_bomb_with_a_gigabyte_of_rows_is_refused_within_3_gb_of_memory(tmp_path):
     megabyte = gzip.compress(b"8,17,12\n" * 125_000)

@@ -326,7 +326,7 @@ FAULTS = [
 @pytest.mark.heavy
 @pytest.mark.parametrize(
     ("victim", "at_s"),
-    slow_after(3, FAULTS),
+    slow_after(2, FAULTS),
 )
 def test_crash_while_selling_changes_no_balance_and_leaves_at_most_one_kwh_unpaid(victim, at_s):
     balances = []

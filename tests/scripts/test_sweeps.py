@@ -57,6 +57,7 @@ assert not fuse.exists()
 """
 
 
+@pytest.mark.slow
 def test_sweep_gives_same_rows_on_one_or_two_processes_and_on_dask_with_a_lost_worker(tmp_path):
     environment = os.environ | {"FUSE": str(tmp_path / "fuse"), "TMPDIR": str(tmp_path)}
     folder = examples_folder() / "scenarios"

@@ -31,7 +31,8 @@ def shows_entry_since(owner, began):
     return shown is not None and shown[1] in right
 
 
-@pytest.mark.parametrize("patience_s", [4, pytest.param(0, marks=pytest.mark.slow, id="default")])
+@pytest.mark.slow
+@pytest.mark.parametrize("patience_s", [4, pytest.param(0, id="default")])
 def test_car_park_shows_and_bills_the_right_time_after_the_clock_is_corrected(tmp_path, patience_s):
     clock = tmp_path / "clock"
     set_clock(clock, ahead_s=-BEHIND_S)

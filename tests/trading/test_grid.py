@@ -44,7 +44,7 @@ async def test_site_pays_for_booked_capacity_whether_or_not_it_is_used() -> None
     assert 0.95 * 20 * PRICE <= paid <= 20 * PRICE
 
 
-@pytest.mark.parametrize("back_s", slow_after(2, [3_600, -3_600, 2]))
+@pytest.mark.parametrize("back_s", slow_after(1, [3_600, -3_600, 2]))
 async def test_jump_of_the_feeders_clock_does_not_end_a_booking(
     back_s: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:

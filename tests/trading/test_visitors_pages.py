@@ -591,7 +591,7 @@ def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.seeds(
-    *slow_after(3, (0, 882_197, 882_062, 1, 16, 18, 882_012, 882_017, 882_025, 882_092, 882_310))
+    *slow_after(1, (0, 882_197, 882_062, 1, 16, 18, 882_012, 882_017, 882_025, 882_092, 882_310))
 )
 def test_no_page_is_false_and_each_has_a_way_on(seed: int, tmp_path: Path, record_property) -> None:
     day = play(tmp_path, seed)

@@ -123,6 +123,7 @@ def check_planted_differences(month):
     assert named["town", f"difference: receipt {town}"] > 3
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_workbook_equals_an_independent_calculation_and_the_statement_and_names_errors(month):
     month.play()

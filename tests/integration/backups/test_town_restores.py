@@ -33,12 +33,13 @@ def play(monkeypatch, server_program):
         yield run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("is_old", "fates"),
     [
         (True, ("kept", "kept", "moved")),
-        pytest.param(True, ("moved", "kept", "lost"), marks=pytest.mark.slow),
-        pytest.param(False, ("kept", "kept", "restored"), marks=pytest.mark.slow),
+        (True, ("moved", "kept", "lost")),
+        (False, ("kept", "kept", "restored")),
     ],
 )
 async def test_printed_restore_steps_bring_a_network_back_on_new_addresses(

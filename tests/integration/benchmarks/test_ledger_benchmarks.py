@@ -33,6 +33,7 @@ def test_growth_benchmark_reports_rate_memory_and_disk_use(
     assert 256 < found["growth.disk_bytes"] < 2_000
 
 
+@pytest.mark.slow
 def test_verify_benchmark_reports_the_audit_rate(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -42,6 +43,7 @@ def test_verify_benchmark_reports_the_audit_rate(
     assert found["verify.rate"] > 0
 
 
+@pytest.mark.slow
 def test_restart_benchmark_reports_recovery_time_with_an_empty_node_as_baseline(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -38,6 +38,7 @@ def test_payments_given_to_comparison_systems_are_sequenced_and_validly_signed()
     check_signature(given[-1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "peer",
     [NodeOnPostgresql(), Postgresql(), SignedPostgresql(), Sqlite(), Redis(), Anvil()],

@@ -1,7 +1,7 @@
 """The commands for buyers and owners work without Unix, against a site that runs on Linux.
 
-Usually they run in a Python from which Unix is taken away. `make windows` also runs them under
-Wine, in the command that `WINDOWS_PYTHON` names.
+`make windows` runs them in a Python from which Unix is taken away, and under Wine, in the command
+that `WINDOWS_PYTHON` names.
 """
 
 import json
@@ -38,7 +38,6 @@ SYSTEMS = [
         [*WINDOWS_PYTHON, "-m", "tangleway"],
         id="Windows",
         marks=[
-            pytest.mark.slow,
             pytest.mark.skipif(
                 not WINDOWS_PYTHON, reason="set WINDOWS_PYTHON: see this file's docstring"
             ),
@@ -122,6 +121,7 @@ def running_site(folder: Path) -> Iterator[ForkedProcess]:
         site.communicate(timeout=END_S)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", SYSTEMS)
 def test_buyer_and_owner_commands_work_without_unix_apis(command, tmp_path, monkeypatch):
     folder = tmp_path / "Müller's 充电"

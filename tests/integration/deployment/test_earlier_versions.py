@@ -337,6 +337,7 @@ async def test_card_buys_at_the_named_outlet_of_a_site_of_the_last_release(
     assert result.paid == pytest.approx(result.energy_wh * ENERGY_PRICE // 1_000, abs=2)
 
 
+@pytest.mark.slow
 def test_todays_command_buys_at_a_site_whose_ledger_is_also_of_the_last_release(
     tmp_path: Path, sources: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

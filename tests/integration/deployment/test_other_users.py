@@ -120,6 +120,7 @@ def test_site_that_root_runs_belongs_to_its_owner_and_warns_of_no_copy(owner, ho
     assert "is a copy" not in (owner.folder / "data/logs/node.log").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("needs_readable_installation")
 def test_commands_on_the_page_on_services_work_also_after_root_has_run_them(owner, home):
     page = (ROOT / "docs/operating/service.md").read_text()

@@ -59,6 +59,7 @@ def python(long_folder, variables):
     return run
 
 
+@pytest.mark.slow
 def test_site_in_a_long_folder_sells_a_charge_and_answers_staff(long_folder, variables, python):
     with owner_in(long_folder) as owner:
         owner.create()

@@ -76,6 +76,7 @@ def after_the_recording(released):
     return dt.datetime.fromisoformat(released["sales"][-1]["ended"] + "Z") + dt.timedelta(minutes=9)
 
 
+@pytest.mark.slow
 def test_upgraded_site_keeps_old_receipt_numbers_and_continues_in_one_series(
     owner, released, set_clock
 ):

@@ -217,6 +217,7 @@ def test_site_keeps_its_sales_and_prepaid_cards_after_joining_a_network(owner, t
             node.terminate()
 
 
+@pytest.mark.slow
 def test_site_of_an_earlier_release_works_before_and_after_migrating_to_site_run(owner, tmp_path):
     """Its kiosk is not in `customers.txt`, as after an upgrade from an early release."""
     start = "tangleway charger charger.toml --with-ledger --data store"

@@ -93,6 +93,7 @@ def behind_tunnel(stack, settings):
     return tunnel
 
 
+@pytest.mark.slow
 def test_charge_parked_car_toll_gate_and_validator_recover_from_a_forgetful_tunnel(town, mill):
     town.type("ledger key city")
     town.type("ledger new street --currency EUR --validator city/city.pub")

@@ -170,7 +170,7 @@ def test_day_with_data_source_outages_has_only_correct_or_excused_sessions(seed)
     assert [each for each in visits(day, play(day)) if "wrong" in each.outcome] == []
 
 
-@pytest.mark.parametrize("seed", slow_after(2, (770030, 770048, 770043, 770017)))
+@pytest.mark.parametrize("seed", slow_after(1, (770030, 770048, 770043, 770017)))
 def test_old_positions_equal_checksums_and_a_lost_battery_cause_no_fault(seed):
     day = generated_day(seed, has_visitors=False)
     assert [each for each in visits(day, play(day)) if each.fault] == []

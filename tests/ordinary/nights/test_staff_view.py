@@ -12,6 +12,7 @@ from tests.visits.virtual_time import wait
 UNPAID = "waiting for a badge or payment"
 
 
+@pytest.mark.slow
 def test_power_history_of_the_last_day_survives_restarts_and_matches_the_meters():
     stays = [
         Stay(1, "member", 20, 23, 5),

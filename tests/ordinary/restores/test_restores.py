@@ -27,7 +27,7 @@ def played_rightly(device, *cars, **more):
     return [record.visits[each] for each in cars]
 
 
-@pytest.mark.seeds(*slow_after(3, [855004, 11, 13, 855092, 855016, 855051, 6, 10, 15, 22, 26]))
+@pytest.mark.seeds(*slow_after(1, [855004, 11, 13, 855092, 855016, 855051, 6, 10, 15, 22, 26]))
 def test_generated_restore_is_right(seed):
     story = generated_story(seed)
     assert findings(story, play(story)) == []

@@ -61,7 +61,7 @@ TWINS += (860047, 860076, 860077, 860079, 860080, 860085, 860088, 860128, 860185
 
 
 @pytest.mark.heavy
-@pytest.mark.seeds(*slow_after(2, TWINS))
+@pytest.mark.seeds(*slow_after(1, TWINS))
 def test_site_equals_its_twin_ten_minutes_after_its_last_trouble(seed):
     _, found = played_with_twin(plan_of("sites", seed), play)
     assert outcome(found) in {"right", "accepted"}, found

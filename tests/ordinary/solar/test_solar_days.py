@@ -34,7 +34,7 @@ def power_w(record, hour):
     return record.cars_w[0, round(hour * 3_600 / STEP_S)]
 
 
-@pytest.mark.seeds(*slow_after(1, [1003, 1000, 1002, 1016]), 542)
+@pytest.mark.seeds(*slow_after(1, [1003, 1000, 1002, 1016, 542]))
 def test_generated_solar_day_charges_each_punctual_car_and_overloads_no_phase(seed):
     day, record = played(seed)
     verdict = judge(day, record.cars_w, record.grid_w)

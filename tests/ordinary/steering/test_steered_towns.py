@@ -16,7 +16,7 @@ def steered(seed, folder):
     return study, play(study)
 
 
-@pytest.mark.seeds(*slow_after(2, [*range(12), 27, 37, 875029]))
+@pytest.mark.seeds(*slow_after(1, [*range(12), 27, 37, 875029]))
 def test_town_with_random_changes_keeps_its_checks_and_its_past_and_repeats_exactly(seed, tmp_path):
     assert faults(*steered(seed, tmp_path)) == {}
 

@@ -111,6 +111,7 @@ async def test_an_exit_opens_although_the_connection_breaks(
                 await town.clock.sleep(0.1)
 
 
+@pytest.mark.slow
 async def test_one_kiosk_runs_25_charges_at_a_site_despite_the_limit_per_buyer(town: Town) -> None:
     """All pay through the kiosk, which is a single buyer for the site."""
     names = [f"o{number}" for number in range(25)]

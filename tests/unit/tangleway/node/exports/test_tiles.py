@@ -77,6 +77,7 @@ def test_published_files_are_exactly_the_specified_tiles_bundles_and_checkpoint(
     assert set(files(tmp_path)) == {"checkpoint", *(tile.path for tile in tiles), *bundles}
 
 
+@pytest.mark.slow
 @pytest.mark.heavy
 def test_more_than_65536_records_produce_a_level_2_tile(tmp_path: Path) -> None:
     published(tmp_path, 65_537)
