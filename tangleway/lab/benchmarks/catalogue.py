@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from tangleway.basics.quiet_log import log_quietly
 from tangleway.lab.benchmarks import (
     channels,
     dashboard,
@@ -106,5 +107,6 @@ def measured(name: str, options: Options) -> Document:
         name: One of the `CATALOGUE`.
         options: How to run it.
     """
+    log_quietly()  # Agents in this process would print their log between the results.
     machine = this_machine(is_quick=options.is_quick)
     return Document(machine=machine, results=CATALOGUE[name](options))
