@@ -126,7 +126,7 @@ class _Bench:
             pipe.send("stop")
             sent = pipe.recv()
         largest_mib = memory_bytes(self.site.node.pid, "VmHWM") / _MIB
-        # This payment is answered after all earlier requests.
+        # The node must still serve after the flood.
         self.victim.one_at_a_time(self.traffic.payments_of_one(1))
         return _Figures(alone_ms, flooded_ms, sent, largest_mib)
 

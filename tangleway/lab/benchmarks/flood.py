@@ -27,6 +27,9 @@ CONNECTIONS = 4
 """Number of connections of a flood, to see whether several give it a larger share of the node's
 time."""
 
+SILENCE_MS = 250
+"""The node has worked off a flood if each connection in turn gets no answer for this long. [ms]"""
+
 TOGETHER = 64
 """Number of records in a submission, except in floods that send them singly or with payloads."""
 
@@ -122,7 +125,13 @@ def flood(order: FloodOrder, pipe: "Connection[Any, Any]") -> None:
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
     sockets = [_connect(context, order) for _ in range(CONNECTIONS)]
     try:
-        pipe.send(_send_flood(prepared, sockets, order, stopped=pipe.poll))
+        sent = _send_flood(prepared, sockets, order, stopped=pipe.poll)
+        # What a slow node has queued would otherwise count for the next measurement.
+        while order.kind is not FloodKind.DEAF_READERS and any(
+            socket.poll(SILENCE_MS) for socket in sockets
+        ):
+            _discard_answers(sockets)
+        pipe.send(sent)
     finally:
         for socket in sockets:
             socket.close(linger=0)
