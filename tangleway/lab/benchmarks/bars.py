@@ -56,7 +56,7 @@ PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
     "node.singly": RatioLimit(3.3),
     "site.processor_s": RatioLimit(3.15, "at most"),
     "site.syncs": RatioLimit(1, "at most"),
-    "site.written_mb": RatioLimit(4, "at most"),
+    "site.written_mb": RatioLimit(3, "at most"),
     "start.processor_s": RatioLimit(0.6, "at most"),
     "study.day_s": RatioLimit(1.5, "at most"),
     "study.stays_s": RatioLimit(5, "at most"),
