@@ -72,7 +72,8 @@ async def test_child_imports_modules_beside_the_scenario_without_shadowing_the_s
 
 async def test_output_and_errors_go_to_the_log(tmp_path: Path) -> None:
     """Both streams are kept in the log, which a second start appends to."""
-    program = "import sys; print('one'); print('two', file=sys.stderr)"
+    # An unbuffered `print` writes the line's end separately, and the other line could come between.
+    program = r"import sys; print('one'); sys.stderr.write('two\n')"
     for _ in range(2):
         child = await started(tmp_path, program)
         assert await child.ended() == 0
