@@ -37,9 +37,6 @@ RELEASE = "d4799dc2"
 CARD, KIOSK_MONEY, STOLEN = 20 * TOKEN, 100 * TOKEN, TOKEN // 1_000
 """The visitor's card, the kiosk's account at first, and what the thief takes. [base units]"""
 
-SLICE = 4 * TOKEN // 100
-"""The price of the 10 Wh that the site gives on credit. [base units]"""
-
 START_PARK = "tangleway parking square.toml"
 
 PARK = """
@@ -198,12 +195,10 @@ def refund_in_january(shop: Shop, eve: dt.date) -> None:
     assert (refund["kind"], refund["given back"]) == ("refund", "0.25")
 
 
-def paid_by_the_kiosk_itself(shop: Shop) -> int:
-    """Return what the full disk has left unpaid, and the site has added to its next offer."""
+def debts_and_payments(shop: Shop) -> list[tuple[int, int | None]]:
+    """Return the old debt that the kiosk has borne itself in each charge, and what it has paid."""
     with closing(sqlite3.connect(shop.folder / "kiosk-data/journal.db")) as journal:
-        [[debt]] = journal.execute("SELECT sum(own_debt) FROM kiosk_part WHERE paid > 0")
-    assert debt <= SLICE
-    return debt
+        return journal.execute("SELECT own_debt, paid FROM kiosk_part").fetchall()
 
 
 def compare_the_books(shop: Shop, *, lost: int) -> None:
@@ -214,7 +209,7 @@ def compare_the_books(shop: Shop, *, lost: int) -> None:
 
     assert balance(shop, "data/charger.key") + balance(shop, "square.key") + STOLEN == earned
     assert KIOSK_MONEY - book["account"] == earned
-    assert CARD - book["owed"] + lost + paid_by_the_kiosk_itself(shop) == earned, (book, lost, rows)
+    assert CARD - book["owed"] + lost == earned, (book, lost, rows, debts_and_payments(shop))
     assert (book["sum_holds"], book["is_covered"], book["held"]) == (True, True, 0)
     assert (supply["circulating"], supply["held"]) == (KIOSK_MONEY, 0)
     assert len(receipts) == sum(row["kind"] != "refund" for row in rows)
